@@ -45,7 +45,7 @@ def propose_platform_file(project: str, names: tuple[str, ...], where: dict[str,
     place = engine.find_engine(where)
     engine_keys = {"engine": place["engine"], **where}
     lines = ["# Written by `chaosblink describe`. Read the comments, then try it: chaosblink check --platform FILE"]
-    with Shell(Host.of(place)) as shell:
+    with Shell(Host.from_entry(place)) as shell:
         of_project = _of_project(shell, place["engine"], project) if project else []
         inspected = engine.inspect(shell, place["engine"], list(dict.fromkeys([*of_project, *names])))
         containers = [RunningContainer(each, shell, place) for each in inspected]
@@ -85,7 +85,7 @@ def running_by_project(where: dict[str, str]) -> dict[str, list[RunningContainer
     """Return an engine's running containers by their Compose projects; those without one are under the empty name."""
     place = engine.find_engine(where)
     by_project = defaultdict(list)
-    with Shell(Host.of(place)) as shell:
+    with Shell(Host.from_entry(place)) as shell:
         names = shell.run(f"{place['engine']} ps --format '{{{{.Names}}}}' 2>/dev/null").split()
         if names:
             for inspected in engine.inspect(shell, place["engine"], names):

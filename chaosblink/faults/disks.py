@@ -3,9 +3,9 @@
 strace injects them into the server's system calls, so the machine's own file system is neither slowed nor filled. A
 fault returns strace's arguments from `variables`, and `Servers.trace` attaches strace.
 
-`load_script` is the shell code for a server on a host. Its function `lacks_disk` tries the injection `trial` there, and
-prints what the host lacks. `traits` describe a fault to the rest of the engine, and their `cards` let a storm (a series
-of random faults) draw it.
+`script` is the shell code for a server on another host. Its function `lacks_disk` tries the injection `trial` there,
+and prints what the host lacks. `traits` describe a fault to the rest of the engine. Their `cards` give its position
+and arguments in the deck from which a series of random faults is drawn.
 """
 
 from __future__ import annotations
@@ -102,21 +102,21 @@ class NoSpace(DiskFault):
         The script's `recover SECONDS` waits for a server and prints its state. One that is down or stuck is restarted.
         """
         took_effect = bool(effect.t0)
-        injected = with_instances(self._target, effect.victims) if took_effect else []
+        hit_servers = with_instances(self._target, effect.victims) if took_effect else []
         tracer = Sidecar(self._target, "disk_tracer.py")
-        ended_at = {instance: int(time.time()) for _, instance in injected if tracer.running(instance)}
+        traced_until_s = {instance: int(time.time()) for _, instance in hit_servers if tracer.running(instance)}
         self.revert(effect)
-        undone = storage.Restored(at=time.monotonic_ns(), notes=[])
-        for victim, instance in injected:
-            variables = {"ended": ended_at.get(instance, 0), "hit_pids": " ".join(map(str, victim.processes))}
-            states = [self._ask(instance, "recover 20", **variables)]
+        restored = storage.Restored(at=time.monotonic_ns(), notes=[])
+        for victim, instance in hit_servers:
+            variables = {"ended": traced_until_s.get(instance, 0), "hit_pids": " ".join(map(str, victim.processes))}
+            states = [self._run_disk_function(instance, "recover 20", **variables)]
             if states[0] in ("down", "stuck"):
                 Kill(self._target).revert(replace(effect, victims=[victim]))  # the undo of a kill starts the server
-                after_restart = self._ask(instance, "recover 10", **variables)
+                after_restart = self._run_disk_function(instance, "recover 10", **variables)
                 states.append(after_restart.replace("down", "recovering"))
-            undone.notes.extend(storage.recovery_notes(instance.name, states))
-        return undone
+            restored.notes.extend(storage.recovery_notes(instance.name, states))
+        return restored
 
-    def _ask(self, instance: Instance, command: str, **variables: object) -> str:
+    def _run_disk_function(self, instance: Instance, command: str, **variables: object) -> str:
         """Run a disk function of the shell script for this server, and return its output."""
         return storage.run_disk_function(instance.component, self._target.processes(instance), command, **variables)

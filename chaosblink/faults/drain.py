@@ -58,11 +58,11 @@ class Drain(PodFault):
 
     def _choose_node(self, selector: str, seed: int | None) -> str:
         """Return the first node that carries a selected server and none of the servers after `without`."""
-        wanted, _, spared = selector.partition(WITHOUT)
+        wanted_selector, _, spared_selectors = selector.partition(WITHOUT)
         avoided_nodes: set[str] = set()
-        for spared_selector in filter(None, spared.split(", ")):
+        for spared_selector in filter(None, spared_selectors.split(", ")):
             avoided_nodes.update(instance.node for instance in resolve(self._target, spared_selector, seed))
-        wanted_nodes = {instance.node for instance in resolve(self._target, wanted, seed) if instance.node}
+        wanted_nodes = {instance.node for instance in resolve(self._target, wanted_selector, seed) if instance.node}
         if not (candidates := wanted_nodes - avoided_nodes):
             raise FaultError(f"{selector} matches no node now: a fault needs a target")
         return min(candidates)

@@ -30,7 +30,8 @@ SILENCE_S = 0.05
 class LocalNetwork:
     """The network of one victim.
 
-    For rules other than a partition, the target needs the methods `in_network`, `has_own_network` and `spared`.
+    For rules other than a partition, the target needs the methods `in_network`, `has_own_network` and
+    `health_check_addresses`.
     """
 
     def __init__(
@@ -39,23 +40,23 @@ class LocalNetwork:
         fault: FaultDescription,
         victim: Victim,
         instance: Instance,
-        moments: dict[str, int],
+        shared_times: dict[str, int],
         remedy: str,
     ) -> None:
         """Keep the arguments; nothing is planned yet.
 
-        `moments` is shared by all victims, and `apply` stores the time of a partition in it. `remedy` ends the error
-        message if a peer still answers the victim.
+        `shared_times` is shared by all victims, and `apply` stores the time of a partition in it. `remedy` ends the
+        error message if a peer still answers the victim.
         """
         self._target = target
         self._fault = fault
-        self._moments = moments
+        self._shared_times = shared_times
         self._remedy = remedy
         self.victim = victim
         self.instance = instance
         self.evidence = victim.life
         self._is_partition = Leftover.PARTITION in fault.leaves
-        self._token = fault.name.replace("-", "_")  # part of the name of the fault's nft table
+        self._table_suffix = fault.name.replace("-", "_")  # ends the name of the fault's nft table
         self._plan: dict[str, Any] = {}
         """For a partition, the arguments of the target's `isolate`; otherwise the variables of firewall.sh."""
 
@@ -67,9 +68,9 @@ class LocalNetwork:
     def plan_fraction(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
         """Plan to drop `percent` of the packets, or to delay them in the tc class `queue`."""
         # The kubelet's probes are never delayed, because it would restart a server that is only slow.
-        spared = [rules.Opening("tcp", address) for address in self._target.spared()] if queue else []
+        spared = [rules.Opening("tcp", address) for address in self._target.health_check_addresses()] if queue else []
         cut = rules.NetworkCut(
-            self._token, directions, clients=[], ports=[], for_proxies=spared, percent=percent, queue=queue
+            self._table_suffix, directions, clients=[], ports=[], for_proxies=spared, percent=percent, queue=queue
         )
         self._plan_rules(cut)
 
@@ -77,17 +78,17 @@ class LocalNetwork:
         """Plan to drop what the victim sends on its open connections to `followers` (addresses by name)."""
         tables = Path(f"/proc/{self.victim.pid}/net").glob("tcp*")
         connections = reach.parse_established("".join(table.read_text() for table in tables))
-        to_followers = [(near, far) for near, far in connections if far.address in followers.values()]
+        to_followers = [(local, remote) for local, remote in connections if remote.address in followers.values()]
         if not to_followers:
             raise FaultError(f"{self.instance.name} {NOT_CONNECTED}")
-        self._plan_rules(rules.ConnectionCut(self._token, to_followers))
+        self._plan_rules(rules.ConnectionCut(self._table_suffix, to_followers))
 
     def apply(self) -> Span:
         """Apply the plan, and return the interval in which that happened."""
         asked = time.monotonic_ns()
         if self._is_partition:
             self._target.isolate(self.instance, **self._plan)
-            self._moments["cut"] = time.monotonic_ns()
+            self._shared_times["cut"] = time.monotonic_ns()
         else:
             self.run(f"{shell_assignments(**self._plan)}cut_off")
         return Span(asked, time.monotonic_ns())
@@ -116,7 +117,7 @@ class LocalNetwork:
     def run(self, commands: str) -> str:
         """Run shell commands in the victim's network, with firewall.sh and the fault's script; return their output."""
         variables = shell_assignments(
-            token=self._token, tool="nft", spared_devices="lo", **self._fault.variables(self.victim)
+            token=self._table_suffix, tool="nft", spared_devices="lo", **self._fault.variables(self.victim)
         )
         text = f"{variables}{load_script('firewall')}{self._fault.script}{commands}"
         return str(self._target.in_network(self.instance, text))
@@ -128,7 +129,7 @@ class LocalNetwork:
         else:
             self.run("${link_undo:-mend}")  # a fault may name its own function in that variable
 
-    def left(self) -> list[str]:
+    def residue(self) -> list[str]:
         """Return a line for each rule that remains."""
         if self._is_partition:
             has_rules = self._target.dropped(self.instance) is not None

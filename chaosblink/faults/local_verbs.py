@@ -1,11 +1,10 @@
 """Kills, freezes, stops and traces servers whose processes are on this machine, and undoes that.
 
-This is the local implementation of `verbs.Servers`, from which faults such as `Kill` are built. The target is the
-running platform, and an instance is one of its servers. A life is one run of a server's main process, and a victim is
-the life that the fault hits, with that process's children.
+Faults such as `Kill` are built from these operations (the protocol `verbs.Servers`). The target is the running
+platform, and an instance is one of its servers. A `Victim` records an instance's processes just before the fault.
 
 Processes are held as dictionaries from pid to start tick, and are signalled through pidfds, so a reused pid is never
-hit. Evidence goes into the fault's proof (its JSON record), with times from `time.monotonic_ns()`.
+hit. All times are from `time.monotonic_ns()`.
 """
 
 from __future__ import annotations
@@ -47,8 +46,21 @@ class FullDiskPlan(NamedTuple):
     """The last arguments of disk_tracer.py: a folder or "", and then single files."""
 
 
+class TrackedVictim(NamedTuple):
+    """A victim with its server, and with its part of the proof: the JSON which shows that the fault took effect."""
+
+    victim: Victim
+    instance: Instance
+    evidence: dict[str, Any]
+
+
 class LocalVerbs:
-    """The victims of one fault. All of them get a signal before the effect on any is checked."""
+    """The victims of one fault. All of them get a signal before the effect on any is checked.
+
+    To inject, the engine calls `just_before`, and the fault calls verbs such as `freeze` or `kill`. They fill
+    `evidence` and `shared_times`. `undo` and `residue` need no earlier call, so another process can use them with a new
+    object.
+    """
 
     remedy = ""
     """What the user can do if a partition does not separate a victim from its peers."""
@@ -57,31 +69,31 @@ class LocalVerbs:
     def __init__(self, target: Supervised, fault: FaultDescription, victims: list[Victim]) -> None:
         self._target = target
         self._fault = fault
-        self._pairs = with_instances(target, victims)
         self._tracer = Sidecar(target, "disk_tracer.py")
-        self.moments: dict[str, int] = {}
+        self.shared_times: dict[str, int] = {}
         """The times in the proof that apply to all victims."""
         self.networks = [
-            self.network_class(target, fault, victim, instance, self.moments, self.remedy)
-            for victim, instance in self._pairs
+            self.network_class(target, fault, victim, instance, self.shared_times, self.remedy)
+            for victim, instance in with_instances(target, victims)
         ]
-        self.evidence = [each.evidence for each in self.networks]
-        """Each victim's entry in the proof."""
-        self._tracked = [(network.victim, network.instance, network.evidence) for network in self.networks]
+        self._victims = [TrackedVictim(each.victim, each.instance, each.evidence) for each in self.networks]
+        self._instances = [each.instance for each in self._victims]
+        self.evidence = [each.evidence for each in self._victims]
+        """Each victim's part of the proof."""
 
     def just_before(self) -> None:
         """Do nothing. A subclass does here what must come just before the fault."""
 
     def halt(self) -> None:
         """Send SIGSTOP to every victim."""
-        for victim, _ in self._pairs:
+        for victim, _, _ in self._victims:
             processes.signal_living(victim.processes, signal.SIGSTOP)
-        self.moments["signalled"] = time.monotonic_ns()
+        self.shared_times["signalled"] = time.monotonic_ns()
 
     def freeze(self) -> Span:
         """Freeze the victims, and return when the first one's processes were all seen in state T."""
         self.halt()
-        for victim, instance, evidence in self._tracked:
+        for victim, instance, evidence in self._victims:
             try:
                 until(
                     partial(self._freeze_remaining, victim, instance),
@@ -97,18 +109,18 @@ class LocalVerbs:
     def kill(self) -> Span:
         """Kill the victims, and return when the first one's main process was seen gone."""
         start_ticks: dict[int, int] = {}
-        for victim, _ in self._pairs:
+        for victim, _, _ in self._victims:
             start_ticks |= _main_first(victim)
         with processes.open_pidfds(start_ticks) as handles:
-            self.moments.setdefault("signalled", time.monotonic_ns())  # `halt` may have signalled already
+            self.shared_times.setdefault("signalled", time.monotonic_ns())  # `halt` may have signalled already
             processes.signal_pidfds(handles, signal.SIGKILL)
             gone_at = processes.wait_for_ends(handles, DEATH_TIMEOUT_S)
             outlived = sorted(set(handles) - set(gone_at))
         self.kill_newborn()
-        missed = sorted({victim.pid for victim, _ in self._pairs} - set(gone_at))
+        missed = sorted({victim.pid for victim, _, _ in self._victims} - set(gone_at))
         if missed or outlived:
             raise FaultError(f"kill: still alive after SIGKILL: {outlived}; main processes not seen to end: {missed}")
-        for victim, _, evidence in self._tracked:
+        for victim, _, evidence in self._victims:
             ends = {str(pid): gone_at[pid] for pid in victim.processes if pid in gone_at}
             evidence.update(gone_at=gone_at[victim.pid], pids_gone_at=ends)
         if self._fault.stays_down:
@@ -116,8 +128,8 @@ class LocalVerbs:
         return self._earliest_of("gone_at")
 
     def kill_newborn(self) -> None:
-        """Kill children that started between snapshot and signal, but nothing of the next life."""
-        for victim, instance in self._pairs:
+        """Kill children that started between snapshot and signal, but nothing of the restarted server."""
+        for victim, instance, _ in self._victims:
             until(
                 partial(self._kill_old_processes, victim, instance),
                 DEATH_TIMEOUT_S,
@@ -127,18 +139,19 @@ class LocalVerbs:
 
     def stop(self) -> Span:
         """Shut the victims down, and return when the first one's main process was seen gone."""
-        with ThreadPoolExecutor(max_workers=len(self._tracked)) as pool:
-            list(pool.map(lambda each: self._stop(*each), self._tracked))
+        with ThreadPoolExecutor(max_workers=len(self._victims)) as pool:
+            list(pool.map(self._stop_one, self._victims))
         return self._earliest_of("gone_at")
 
     def trace(self) -> Span:
         """Attach strace to each victim, and wait until it has failed or delayed one system call."""
         asked = time.monotonic_ns()
-        for victim, instance, evidence in self._tracked:
+        for victim, instance, evidence in self._victims:
             variables = self._fault.variables(victim)
             calls = variables["calls"]
             files: list[str] = []
-            if not calls:  # a full disk, for which the server's product chooses the calls
+            is_full_disk = not calls
+            if is_full_disk:  # the server's product chooses the calls and files that fail
                 plan = self._plan_full_disk(instance)
                 calls = plan.calls
                 files = plan.paths
@@ -152,7 +165,7 @@ class LocalVerbs:
         """Do nothing: local clients connect directly, and in a cluster the run checks this itself."""
 
     def undo(self) -> None:
-        """Remove everything that the fault leaves behind."""
+        """Remove each state that the fault leaves behind, such as firewall rules or frozen processes."""
         for leftover in self._fault.leaves:
             if leftover in (Leftover.PARTITION, Leftover.RULES):
                 for network in self.networks:
@@ -160,12 +173,12 @@ class LocalVerbs:
             elif leftover is Leftover.FROZEN:
                 self.prepare_thaw()()
             elif leftover is Leftover.TRACED:
-                for _, instance in self._pairs:
+                for instance in self._instances:
                     self._tracer.stop(instance)
-            else:
+            else:  # DEAD or STOPPED
                 self._restart()
 
-    def left(self) -> list[str]:
+    def residue(self) -> list[str]:
         """Return a line for each trace of the fault that remains."""
         lines = []
         for leftover in self._fault.leaves:
@@ -178,7 +191,7 @@ class LocalVerbs:
 
     def prepare_thaw(self) -> Callable[[], None]:
         """Find the frozen processes, and return the function that thaws them within milliseconds."""
-        by_victim = [self._processes_of(victim, instance) for victim, instance in self._pairs]
+        by_victim = [self._processes_of(victim, instance) for victim, instance, _ in self._victims]
         frozen = {pid: tick for ticks in by_victim for pid, tick in ticks.items() if processes.is_stopped(pid)}
         return partial(processes.signal_living, frozen, signal.SIGCONT)
 
@@ -186,7 +199,7 @@ class LocalVerbs:
         """Return a line for each sign that one victim is still in the state `leftover`."""
         victim, instance = network.victim, network.instance
         if leftover in (Leftover.PARTITION, Leftover.RULES):
-            return network.left()
+            return network.residue()
         if leftover is Leftover.FROZEN:
             frozen = sorted(filter(processes.is_stopped, self._processes_of(victim, instance)))
             return [f"{instance.name}: processes {frozen} are stopped (state T)"] if frozen else []
@@ -200,9 +213,9 @@ class LocalVerbs:
             lines.append(f"{instance.name}: processes {survivors} are still running after the kill")
         return lines
 
-    def _earliest_of(self, moment: str) -> Span:
-        """Return the earliest time that any victim's evidence has under the key `moment`."""
-        first = min(each[moment] for each in self.evidence)
+    def _earliest_of(self, key: str) -> Span:
+        """Return the earliest time that any victim's evidence has under the key `key`."""
+        first = min(each[key] for each in self.evidence)
         return Span(first, first)
 
     def _freeze_remaining(self, victim: Victim, instance: Instance) -> bool:
@@ -216,34 +229,37 @@ class LocalVerbs:
         return not running
 
     def _processes_of(self, victim: Victim, instance: Instance) -> dict[int, int]:
-        """Return the instance's current processes and those of the recorded life that still exist."""
+        """Return the instance's current processes and those of the victim that still exist."""
         recorded = {pid: tick for pid, tick in victim.processes.items() if processes.start_tick(pid) == tick}
         return recorded | processes.start_ticks_of_living(self._target.processes(instance))
 
     def _kill_old_processes(self, victim: Victim, instance: Instance) -> bool:
-        """Kill the remaining processes of the old life, and return whether there were none."""
-        remains = processes.start_ticks_of_living(self._target.processes(instance))
-        life = self._target.lifetime(instance)  # after the list: a life that begins in between is in both
-        main_started = processes.start_tick(life.pid) if life is not None else None
-        # the supervisor may still report a dead main process, and the next life may get the same pid
-        has_restarted = life is not None and (
-            life.pid != victim.pid or main_started not in (None, victim.processes[victim.pid])
+        """Kill the processes that remain from before the kill, and return whether there were none."""
+        old_processes = processes.start_ticks_of_living(self._target.processes(instance))
+        current_main = self._target.lifetime(instance)  # after the list: a server that restarts in between is in both
+        main_started = processes.start_tick(current_main.pid) if current_main is not None else None
+        # the supervisor may still report a dead main process, and the restarted server may get the same pid
+        has_restarted = current_main is not None and (
+            current_main.pid != victim.pid or main_started not in (None, victim.processes[victim.pid])
         )
-        if has_restarted:  # only what is older than the new main process belongs to the old life
-            remains = {pid: tick for pid, tick in remains.items() if main_started is not None and tick < main_started}
-        processes.signal_living(remains, signal.SIGKILL)
-        return not remains
+        if has_restarted:  # only what is older than the new main process is from before the kill
+            old_processes = {
+                pid: tick for pid, tick in old_processes.items() if main_started is not None and tick < main_started
+            }
+        processes.signal_living(old_processes, signal.SIGKILL)
+        return not old_processes
 
     def _keep_down(self) -> None:
         """Keep the victims down after the kill. Stopping them first would be an orderly shutdown."""
-        instances = [instance for _, instance in self._pairs]
+        instances = self._instances
         with ThreadPoolExecutor(max_workers=len(instances)) as pool:
             list(pool.map(self._target.stop, instances))
         if up := [instance.name for instance in instances if is_running(self._target, instance)]:
             raise FaultError(f"kill: {', '.join(up)} restarted although it should stay down")
 
-    def _stop(self, victim: Victim, instance: Instance, evidence: dict[str, Any]) -> None:
+    def _stop_one(self, tracked: TrackedVictim) -> None:
         """Shut one server down, while a second thread records when its main process ends."""
+        victim, instance, evidence = tracked
         main = {victim.pid: victim.processes[victim.pid]}
         with processes.open_pidfds(main) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
             if not handles:
@@ -258,9 +274,9 @@ class LocalVerbs:
     def _restart(self) -> None:
         """Start victims that stayed down or that no supervisor restarted."""
         if self._fault.stays_down:
-            for _, instance in self._pairs:
+            for instance in self._instances:
                 self._target.start(instance)
-        for _, instance in self._pairs:
+        for instance in self._instances:
             try:
                 until(partial(self._is_back, instance), RESTART_TIMEOUT_S, f"{instance.name} is restarted")
             except Timeout:

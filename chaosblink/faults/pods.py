@@ -1,13 +1,14 @@
 """The base of the faults that act on pods through the Kubernetes API, and the simplest of them: deleting a pod.
 
-The target is the running platform, and an instance is one of its servers. A victim is one pod, identified by its UID.
-Its `place` is stored in the journal (the on-disk record of faults), so that another process can undo the fault. A fault
-returns a proof, the evidence of its effect, and t0, the moment from which the outage is measured.
+The target is the running platform, and an instance is one of its servers. A victim is one pod. Its `place` has the
+pod's namespace, name and UID, and is stored on disk so that another process can undo the fault. A fault returns an
+`Effect` with the evidence (`proof`) and the moment from which the outage is measured (`t0`).
 """
 
 from __future__ import annotations
 
 import time
+from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, time_bracket
@@ -68,22 +69,31 @@ def unrecovered_pods(target: KubernetesTarget, victims: list[Victim]) -> list[st
         if belongs and target.lifetime(instance) is None:
             lines.append(f"{instance.name} is down")
     for victim in victims:
-        if pod_state_of(target, victim) == "ending":
+        if pod_state_of(target, victim) is PodState.TERMINATING:
             lines.append(f"the old pod {victim.instance} is still ending")
     return lines
 
 
-def pod_state_of(target: KubernetesTarget, victim: Victim) -> str:
-    """Return `there`, `ending` or `gone`, as the API reports this life of the pod."""
+class PodState(Enum):
+    """How far a victim's pod is on its way out."""
+
+    PRESENT = auto()
+    TERMINATING = auto()
+    GONE = auto()
+
+
+def pod_state_of(target: KubernetesTarget, victim: Victim) -> PodState:
+    """Ask the API about the victim's pod. A successor with the same name does not count."""
     pod = changes.get_pod(target.api, victim.place["namespace"], victim.place["name"])
     if pod is None or pod["metadata"]["uid"] != victim.place["uid"]:
-        return "gone"
-    return "ending" if "deletionTimestamp" in pod["metadata"] else "there"
+        return PodState.GONE
+    return PodState.TERMINATING if "deletionTimestamp" in pod["metadata"] else PodState.PRESENT
 
 
 class Departures:
-    """Records when each pod began to terminate and when it was gone. Create it before the fault.
+    """Records when each pod began to terminate and when it was gone.
 
+    Create it before the fault, call `poll` or `until_gone` until all pods are gone, and then read `t0` and `proof`.
     Each moment is known only as a `Span`, from the start of the previous poll to the end of the poll that saw it.
     """
 
@@ -91,7 +101,7 @@ class Departures:
         self._target = target
         self._victims = victims
         self._last_polled = dict.fromkeys((victim.instance for victim in victims), time.monotonic_ns())
-        self._ending: dict[str, Span] = {}
+        self._began_terminating: dict[str, Span] = {}
         self._gone: dict[str, Span] = {}
 
     def poll(self) -> bool:
@@ -111,7 +121,7 @@ class Departures:
 
     def not_yet_terminating(self) -> list[Victim]:
         """Return the pods that were not terminating at the last poll."""
-        return [victim for victim in self._victims if victim.instance not in self._ending]
+        return [victim for victim in self._victims if victim.instance not in self._began_terminating]
 
     def still_existing(self) -> list[str]:
         """Return the names of the pods that still existed at the last poll."""
@@ -120,16 +130,16 @@ class Departures:
     @property
     def t0(self) -> int:
         """The earliest time (`time.monotonic_ns()`) at which one of them can have begun to terminate."""
-        return min(span.earliest for span in self._ending.values())
+        return min(span.earliest for span in self._began_terminating.values())
 
     def proof(self) -> dict[str, Any]:
         """Return the proof that each is gone: its UID and the time bracket of its end. Only valid once all are gone."""
-        first = next(span for span in self._ending.values() if span.earliest == self.t0)
+        first = next(span for span in self._began_terminating.values() if span.earliest == self.t0)
         evidence = [self._evidence_of(victim) for victim in self._victims]
         return {"victims": evidence, "bracket": time_bracket(first.earliest, first.latest)}
 
     def _evidence_of(self, victim: Victim) -> dict[str, Any]:
-        ending, gone = self._ending[victim.instance], self._gone[victim.instance]
+        ending, gone = self._began_terminating[victim.instance], self._gone[victim.instance]
         return {
             "instance": victim.instance,
             "uid": victim.place["uid"],
@@ -145,9 +155,9 @@ class Departures:
         pod_state = pod_state_of(self._target, victim)
         interval = Span(self._last_polled[victim.instance], time.monotonic_ns())
         self._last_polled[victim.instance] = asking
-        if pod_state != "there":
-            self._ending.setdefault(victim.instance, interval)
-        if pod_state == "gone":
+        if pod_state is not PodState.PRESENT:
+            self._began_terminating.setdefault(victim.instance, interval)
+        if pod_state is PodState.GONE:
             self._gone[victim.instance] = interval
 
 

@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 class ServerFault:
     """A fault that implements `hit`, and declares in `leaves` what must be undone afterwards.
 
-    The methods from `inject` on are for processes on this machine. On hosts, `injection/hosted` wraps the class.
+    The engine calls `prepare` and then `hit`. A subclass may also override the hooks that follow those two. The methods
+    from `inject` on are for processes on this machine. On hosts, `injection/hosted` wraps the class instead.
     """
 
     needs = Needs.PROCESSES
@@ -87,7 +88,7 @@ class ServerFault:
         servers.just_before()
         asked = time.monotonic_ns()
         t0 = self.hit(servers).earliest
-        proof = {"asked": asked, **servers.moments, **self.settings, "victims": servers.evidence}
+        proof = {"asked": asked, **servers.shared_times, **self.settings, "victims": servers.evidence}
         return Effect(self.name, victims, t0, proof)
 
     def revert(self, effect: Effect) -> None:
@@ -96,7 +97,7 @@ class ServerFault:
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return the remaining traces of the fault, one line each."""
-        return self._servers(victims).left()
+        return self._servers(victims).residue()
 
     def end_hold(self, victims: list[Victim]) -> None:
         """Let a kubelet restart victims that are held down, without waiting for it."""

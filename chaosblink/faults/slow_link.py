@@ -65,7 +65,7 @@ class Delay(ServerFault):
     def prepare(self, servers: Servers) -> None:
         for network in servers.networks:
             delayed_class = f"{_qdisc_handle(network.victim)}:2"  # `add_queues` attaches netem to this tc class
-            network.plan_fraction([rules.OUTBOUND], queue=delayed_class)
+            network.plan_fraction([rules.OUTBOUND], percent=100, queue=delayed_class)
             if lacking := network.run("lacks_netem"):
                 raise FaultError(f"{network.victim.instance} needs {lacking}")
             network.run("add_queues")
@@ -125,13 +125,13 @@ def check_answers_late(target: Target, instance: Instance, ms: int) -> None:
     if not instance.port or _took_ms(connect) >= ms:
         return
     component = components.for_target(target, instance.component)
-    took = _took_ms(partial(component.role, instance))
-    if took < ms:
+    took_ms = _took_ms(partial(component.role, instance))
+    if took_ms < ms:
         why = "they seem to come from its own machine, as through a tunnel that ends there"
-        raise FaultError(f"{instance.name} still answers the run's clients in {took:.0f} ms: {why}")
+        raise FaultError(f"{instance.name} still answers the run's clients in {took_ms:.0f} ms: {why}")
 
 
-def _took_ms(ask: Callable[[], object]) -> float:
+def _took_ms(action: Callable[[], object]) -> float:
     began = time.monotonic()
-    ask()
+    action()
     return 1000 * (time.monotonic() - began)

@@ -1,8 +1,8 @@
 """The operations from which a `ServerFault` is built: signal or trace a server, filter its packets, or run a script.
 
-They are called verbs, and let one fault work in every place. `local_verbs` implements them for processes on this
-machine, which for our agent on a Kubernetes node includes that node's pods. `injection/hosted` implements them with a
-shell on each victim's host. Each verb adds its evidence to the proof, the JSON that shows that the fault took effect.
+They are called verbs, and let one fault work everywhere. `LocalVerbs` implements them for processes on this machine,
+which includes the pods of a Kubernetes node when our agent runs there. `HostedVerbs` implements them with a shell on
+each victim's host. Each verb adds its evidence to the proof, the JSON that shows that the fault took effect.
 """
 
 from __future__ import annotations
@@ -116,9 +116,9 @@ class Servers(Protocol):
 
 
 def wait_for_first_drop(
-    name: str, count: Callable[[], int | None], after: int, within: float, every: float
+    server_name: str, read_counter: Callable[[], int | None], after: int, within: float, every: float
 ) -> dict[str, int]:
-    """Poll the drop counter of the server `name`, and return the proof with the interval of the first drop.
+    """Poll the drop counter of the server `server_name`, and return the proof with the interval of the first drop.
 
     `after` (ns) is when the rules were applied. `within` and `every` are in seconds.
     """
@@ -127,18 +127,18 @@ def wait_for_first_drop(
     def dropped() -> int:
         nonlocal last_zero_at
         asked_at = time.monotonic_ns()
-        packets = count() or 0
+        packets = read_counter() or 0
         if not packets:
             last_zero_at = asked_at
         return packets
 
     try:
-        packets = until(dropped, within, f"a packet of {name} is dropped", every=every)
+        packets = until(dropped, within, f"a packet of {server_name} is dropped", every=every)
     except Timeout as timeout:
         raise FaultError(str(timeout)) from None
     return {"dropped": packets, "first_drop_after": last_zero_at, "first_drop_before": time.monotonic_ns()}
 
 
-def rename_fault_in(why: str, basic: str, name: str) -> str:
+def rename_fault_in(refusal: str, basic: str, name: str) -> str:
     """Reword the refusal of a `basic` fault for one that builds on it: "isolate needs nft" becomes "lag needs nft"."""
-    return name + why.removeprefix(basic) if why.startswith(basic) else why
+    return name + refusal.removeprefix(basic) if refusal.startswith(basic) else refusal

@@ -1,11 +1,12 @@
 """Runs the user's `after_start` command for a server that has restarted, for example to unseal it.
 
-To run that command is called helping the server. It comes from the server's entry in the platform file, in which the
-user describes the servers. For a container or machine it runs on this machine, and for a pod in the server's container.
-If a start fails, the end of the server's log is shown instead.
+The command comes from the platform file, in which the user describes the servers. There are three occasions:
 
-A round is one execution of an experiment, and a life is one run of a server's main process. A failure here is only
-shown to the user: the round goes on, and sees whether the server returns.
+- A fault's undo has restarted a container or a process. The command runs on this machine.
+- A pod's container starts during a round (one execution of an experiment). The command runs in that container.
+- A fault on pods was undone outside a round, as by `chaosblink rollback`. It runs in the container too.
+
+A failure is only shown to the user: the experiment goes on, and sees whether the server returns.
 """
 
 from __future__ import annotations
@@ -53,40 +54,40 @@ def running_after_restart(target: HostsTarget, victim: Victim) -> Iterator[None]
         tell_user(f"{victim.instance} did not come back: {error}")
         raise
     # A kill whose victim restarts at once is undone twice. This file keeps the command from running twice too.
-    marker = target.state / "faults" / f"helped-{victim.place['token']}"
-    if AFTER_START not in server.entry or marker.exists():
+    done_marker = target.state / "faults" / f"helped-{victim.place['token']}"
+    if AFTER_START not in server.entry or done_marker.exists():
         return
     for instance in target.instances():
-        if instance.name == victim.instance and (why := _run_on_this_machine(server, instance)):
-            tell_user(f"{AFTER_START} of {victim.instance} has failed: {redacted_tail(why, target)}")
-    marker.touch()
+        if instance.name == victim.instance and (failure := _run_on_this_machine(server, instance)):
+            tell_user(f"{AFTER_START} of {victim.instance} has failed: {redacted_tail(failure, target)}")
+    done_marker.touch()
 
 
 @contextmanager
 def running_for_new_containers(target: FileTarget, timeline: Path) -> Iterator[None]:
-    """Help each server whose container starts during a round. A kubelet or a controller decides when that is."""
+    """Run the command in each container that starts during a round. A kubelet or a controller decides when that is."""
     if not (components := _components_with_command(target)):
         yield
         return
-    seen_lives = {target.lifetime(instance) for instance in _instances_of(target, components)}
+    seen_lifetimes = {target.lifetime(instance) for instance in _instances_of(target, components)}
 
-    def help_one(instance: Instance) -> None:
+    def run_and_report(instance: Instance) -> None:
         if text := _run_in_pod(target, instance):
             append_records(timeline, [Event(time.monotonic_ns(), "mark", {"text": text, TO_USER: True})])
 
-    def help_new_containers() -> None:
+    def look_for_new_containers() -> None:
         for instance in _instances_of(target, components):
-            life = target.lifetime(instance)
-            if life and life not in seen_lives:
-                seen_lives.add(life)
-                threading.Thread(target=help_one, args=[instance], daemon=True).start()
+            lifetime = target.lifetime(instance)
+            if lifetime and lifetime not in seen_lifetimes:
+                seen_lifetimes.add(lifetime)
+                threading.Thread(target=run_and_report, args=[instance], daemon=True).start()
 
-    with repeating_in_background(help_new_containers, 0.5, PlatformError):  # twice a second, in spite of API errors
+    with repeating_in_background(look_for_new_containers, 0.5, PlatformError):  # twice a second, in spite of API errors
         yield
 
 
 def run_for_restarted_pods(target: object, entry: Entry) -> None:
-    """Help the pods that a fault has restarted, as after a rollback. A round watches its pods itself."""
+    """Run the command in the pods that an undone fault has restarted. A round watches its pods itself."""
     is_in_round = ROUND_VARIABLE in os.environ
     if is_in_round or not isinstance(target, FileTarget):
         return
@@ -98,14 +99,14 @@ def run_for_restarted_pods(target: object, entry: Entry) -> None:
         for instance in _instances_of(target, components):
             if instance.name not in victim_names:
                 continue
-            life = until(partial(target.lifetime, instance), RETRY_FOR_S, f"{instance.name} runs", every=0.5)
-            has_restarted = life and life.started >= fault_began
+            lifetime = until(partial(target.lifetime, instance), RETRY_FOR_S, f"{instance.name} runs", every=0.5)
+            has_restarted = lifetime and lifetime.started >= fault_began
             if has_restarted and (text := _run_in_pod(target, instance)):
                 tell_user(text)
 
 
 def _components_with_command(target: FileTarget) -> list[str]:
-    """Return the kinds of server that have the command and run in pods, which their `namespace` shows."""
+    """Return the components that have the command and run in pods. Only those have a `namespace`."""
     return [component for component, part in target.parts.items() if AFTER_START in part.written and part.namespace]
 
 
@@ -115,13 +116,13 @@ def _instances_of(target: FileTarget, components: list[str]) -> Iterator[Instanc
 
 
 def _run_in_pod(target: Any, instance: Instance) -> str:
-    """Run the command in a server's container, once in each of its lives; return a line for the user, or nothing."""
-    life_id = zlib.crc32(repr(target.lifetime(instance)).encode())
-    marker = target.state / "faults" / f"helped-{life_id:08x}"
-    marker.parent.mkdir(exist_ok=True)
+    """Run the command in a server's container, once after each start. Return a line for the user, if it ran."""
+    lifetime_id = zlib.crc32(repr(target.lifetime(instance)).encode())
+    done_marker = target.state / "faults" / f"helped-{lifetime_id:08x}"
+    done_marker.parent.mkdir(exist_ok=True)
     try:
-        marker.touch(exist_ok=False)
-    except FileExistsError:  # this life has been helped already
+        done_marker.touch(exist_ok=False)
+    except FileExistsError:  # the command has run since this start
         return ""
     part = target.parts[instance.component]
     service = target.services().get(instance.component)
@@ -131,21 +132,21 @@ def _run_in_pod(target: Any, instance: Instance) -> str:
         stdin = f"{service.value(AFTER_START_INPUT)}\n".encode()
         # The Kubernetes API cannot close a command's input, so `head` ends it after the last byte.
         words = ["sh", "-c", f'head -c {len(stdin)} | "$@"', "sh", *words]
-    why = ""
+    failure = ""
 
     def succeeds() -> bool:
-        nonlocal why
+        nonlocal failure
         try:
             target.output_of(instance, words, stdin, RETRY_FOR_S)
         except PlatformError as error:
-            why = str(error)
+            failure = str(error)
             return False
         return True
 
     with suppress(Timeout):
         until(succeeds, RETRY_FOR_S, f"{AFTER_START} succeeds", every=0.5)
         return f"the suite has helped {instance.name} with {AFTER_START}"
-    return f"{AFTER_START} of {instance.name} has failed: {redacted_tail(why, target)}"
+    return f"{AFTER_START} of {instance.name} has failed: {redacted_tail(failure, target)}"
 
 
 def _command_words(command: str, name: str, instance: Instance) -> list[str]:
@@ -157,11 +158,11 @@ def _command_words(command: str, name: str, instance: Instance) -> list[str]:
 def _run_on_this_machine(server: HostedServer, instance: Instance) -> str:
     """Run the command on this machine with the user's environment; return why it has failed, or nothing."""
     words = _command_words(server.entry[AFTER_START], server.short_name, instance)
-    why = ""
+    failure = ""
 
-    def ended() -> bool:
+    def run_once() -> bool:
         """Run the command once. Return False if it is worth another try, which is only so after a bad exit code."""
-        nonlocal why
+        nonlocal failure
         with tempfile.TemporaryFile() as output:  # no pipe, which a background child would keep open
             try:
                 code = subprocess.call(
@@ -175,18 +176,18 @@ def _run_on_this_machine(server: HostedServer, instance: Instance) -> str:
                     start_new_session=True,
                 )
             except OSError as error:
-                why = f"{words[0]} cannot be started: {error.strerror}"
+                failure = f"{words[0]} cannot be started: {error.strerror}"
                 return True
             except subprocess.TimeoutExpired:
-                why = f"it did not end within {RETRY_FOR_S:g} s"
+                failure = f"it did not end within {RETRY_FOR_S:g} s"
                 return True
             output.seek(0)
-            why = f"exit code {code}: {output.read().decode(errors='replace')}" if code else ""
+            failure = f"exit code {code}: {output.read().decode(errors='replace')}" if code else ""
         return not code
 
     with suppress(Timeout):
-        until(ended, RETRY_FOR_S, f"{AFTER_START} succeeds", every=0.5)
-    return why
+        until(run_once, RETRY_FOR_S, f"{AFTER_START} succeeds", every=0.5)
+    return failure
 
 
 def tell_user(text: str) -> None:

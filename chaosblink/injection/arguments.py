@@ -1,10 +1,7 @@
-"""Converts the arguments of our Chaos Toolkit actions and probes to the types in their signatures.
+"""Sets up the modules with our Chaos Toolkit actions and probes, whose arguments are converted at each call.
 
-A value from `--var`, from the environment or in quotes arrives as text. An argument is a duration if its name says so:
-`ttl`, `within`, `seconds` or `*_s`, and `ms` or `*_ms`.
-
-`convert_calls` converts them at each call. `check_and_convert_steps` checks a whole experiment beforehand, so that a
-bad value is refused before any fault.
+A value from `--var`, from the environment or in quotes arrives as text. It is converted to the type in the function's
+signature. An argument is a duration if its name says so: `ttl`, `within`, `seconds` or `*_s`, and `ms` or `*_ms`.
 """
 
 from __future__ import annotations
@@ -26,22 +23,26 @@ NOT_NEGATIVE = ("within",)
 """The arguments that must not be negative."""
 
 
-def add_activities(module: dict[str, Any], group: str) -> None:
+def add_activities(module_globals: dict[str, Any], group: str) -> None:
     """Set a module's `__all__` to its own public functions and those that the plug-ins of this entry point group add.
 
-    `module` is its `globals()`. A plug-in cannot replace a name that exists already.
+    A plug-in cannot replace a name that exists already.
     """
-    own = [name for name, each in module.items() if getattr(each, "__module__", None) == module["__name__"]]
-    module["__all__"] = sorted(name for name in own if not name.startswith("_"))
+    defined_here = [
+        name for name, each in module_globals.items() if getattr(each, "__module__", None) == module_globals["__name__"]
+    ]
+    module_globals["__all__"] = sorted(name for name in defined_here if not name.startswith("_"))
     for plugin in plugins.load_all(group).values():
-        added = {name: getattr(plugin, name) for name in plugin.__all__ if name not in module}
-        module.update(added)
-        module["__all__"] = sorted([*module["__all__"], *added])
+        added = {name: getattr(plugin, name) for name in plugin.__all__ if name not in module_globals}
+        module_globals.update(added)
+        module_globals["__all__"] = sorted([*module_globals["__all__"], *added])
 
 
-def convert_calls(module: dict[str, Any]) -> None:
-    """Make every function in a module's `__all__` convert its arguments; `module` is its `globals()`."""
-    module.update({name: _converting(module[name], module["__name__"]) for name in module["__all__"]})
+def convert_calls(module_globals: dict[str, Any]) -> None:
+    """Make every function in a module's `__all__` convert its arguments."""
+    module_globals.update(
+        {name: _converting(module_globals[name], module_globals["__name__"]) for name in module_globals["__all__"]}
+    )
 
 
 def _converting(function: Callable[..., Any], module: str) -> Callable[..., Any]:
@@ -84,23 +85,25 @@ def convert_arguments(function: Callable[..., Any], values: dict[str, Any]) -> d
 def _convert_value(annotation: Any, name: str, value: Any) -> Any:
     """Return a value as this type; ValueError names what the type takes."""
     origin = get_origin(annotation) or annotation  # `list` for `list[int]`
-    inner = [each for each in get_args(annotation) if each is not NoneType]  # `[int]` for `list[int]`
+    type_arguments = [each for each in get_args(annotation) if each is not NoneType]  # `[int]` for `list[int]`
     if origin in (Union, UnionType):  # only `X | None` says which type is meant
-        return _convert_value(inner[0], name, value) if len(inner) == 1 and value is not None else value
+        return (
+            _convert_value(type_arguments[0], name, value) if len(type_arguments) == 1 and value is not None else value
+        )
     if origin is Literal:
-        choices = {str(each): each for each in inner}
+        choices = {str(each): each for each in type_arguments}
         if str(value) not in choices:
             raise ValueError(" or ".join(choices))
         return choices[str(value)]
-    if origin is list and inner:
+    if origin is list and type_arguments:
         items = [each.strip() for each in value.split(",")] if isinstance(value, str) else value
         if not isinstance(items, list | tuple):
             raise ValueError("a list")
-        return [_convert_value(inner[0], name, each) for each in items]
-    if origin is dict and inner:
+        return [_convert_value(type_arguments[0], name, each) for each in items]
+    if origin is dict and type_arguments:
         if not isinstance(value, dict):
             raise ValueError("a mapping, as in {key: value}")
-        return {str(key): _convert_value(inner[1], name, each) for key, each in value.items()}
+        return {str(key): _convert_value(type_arguments[1], name, each) for key, each in value.items()}
     if annotation is str:
         if not isinstance(value, str | int | float):
             raise ValueError("text")

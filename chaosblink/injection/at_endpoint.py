@@ -50,52 +50,52 @@ class Failover(LeaderChange):
         """Return once another server leads and the command has ended, or the endpoint has been down for too long."""
         [victim] = victims
         component = victim.place["component"]
-        entry = victim.place["entry"]
-        within_s = scalars.parse_whole_duration(entry.get(FAILOVER_WITHIN, DEFAULT_TIMEOUT_S))
+        service_keys = victim.place["entry"]
+        within_s = scalars.parse_whole_duration(service_keys.get(FAILOVER_WITHIN, DEFAULT_TIMEOUT_S))
         [endpoint] = self._target.instances(component)
         watch = _LeaderWatch(
             components.for_target(self._target, component), endpoint, old_leader=victim.place["leader"]
         )
-        has_command = FAILOVER in entry
+        has_command = FAILOVER in service_keys
         if has_command:
-            _run_command(shlex.split(entry[FAILOVER]), entry["directory"], watch, within_s)
+            _run_command(shlex.split(service_keys[FAILOVER]), service_keys["directory"], watch, within_s)
         else:
-            request = f"start the failover of {entry[MANAGED_ENDPOINT]} now, within {within_s} s"
+            request = f"start the failover of {service_keys[MANAGED_ENDPOINT]} now, within {within_s} s"
             add_event("mark", {"text": request, TO_USER: True})  # the run prints this at once
             with suppress(Timeout):  # `evidence` decides what a timeout means
                 until(watch.sees_successor, within_s, "another server leads", every=POLL_S)
         allowed_outage_s = scalars.parse_whole_duration(self._target.parts[component].back_within)
         evidence = watch.evidence(within_s, allowed_outage_s)
         proof = {
-            MANAGED_ENDPOINT: entry[MANAGED_ENDPOINT],
-            "signalled": watch.began,
-            "last_answer": watch.last_answer,
+            MANAGED_ENDPOINT: service_keys[MANAGED_ENDPOINT],
+            "signalled": watch.began_ns,
+            "last_answer": watch.old_leader_seen_ns,
             "victims": [{"instance": victim.instance, **evidence}],
-            "bracket": time_bracket(watch.began, watch.last_poll),
+            "bracket": time_bracket(watch.began_ns, watch.last_poll_ns),
         }
-        return Effect(FAILOVER, victims, t0=watch.began, proof=proof)
+        return Effect(FAILOVER, victims, t0=watch.began_ns, proof=proof)
 
 
 class _LeaderWatch:
-    """Asks which server leads behind an endpoint, until it is another one. Times are in ns."""
+    """Asks which server leads behind an endpoint. Call `sees_successor` repeatedly, and `evidence` at the end."""
 
     def __init__(self, component: components.Server, endpoint: Instance, old_leader: str) -> None:
         self._component = component
         self._endpoint = endpoint
         self._old_leader = old_leader
         self._new_leader = ""
-        self.began = time.monotonic_ns()
-        self.last_poll = self.began
-        self.last_answer = self.began
+        self.began_ns = time.monotonic_ns()
+        self.last_poll_ns = self.began_ns
+        self.old_leader_seen_ns = self.began_ns
         """When the old leader was last seen to lead."""
 
     def sees_successor(self) -> bool:
         """Ask once more, and return whether another server has answered as the leader."""
         if not self._new_leader:
             leader = self._current_leader()
-            self.last_poll = time.monotonic_ns()
+            self.last_poll_ns = time.monotonic_ns()
             if leader == self._old_leader:
-                self.last_answer = self.last_poll
+                self.old_leader_seen_ns = self.last_poll_ns
             else:
                 self._new_leader = leader  # stays empty while no server leads
         return bool(self._new_leader)
@@ -108,9 +108,9 @@ class _LeaderWatch:
         """
         if self._new_leader:
             return {"old_leader": self._old_leader, "new_leader": self._new_leader}
-        outage_ns = self.last_poll - self.last_answer
+        outage_ns = self.last_poll_ns - self.old_leader_seen_ns
         if outage_ns > allowed_outage_s * 1e9:
-            return {"old_leader": self._old_leader, "no_leader_since": self.last_answer}
+            return {"old_leader": self._old_leader, "no_leader_since": self.old_leader_seen_ns}
         remedy = f"if the failover takes longer, raise {self._component.name}.{FAILOVER_WITHIN}"
         raise FaultError(f"no effect showed, because no other server answered within {waited_s} s; {remedy}")
 

@@ -1,8 +1,8 @@
 """Undoes the faults in the journal, and proves that nothing of them remains.
 
 The run, `chaosblink rollback` and the guardian (which takes over if the run dies) all use these functions. The journal
-has one file (an entry) for each fault, which is open until the fault is proven undone. A fault's residue or traces are
-what remains of it, as lines for the user. `add_event` adds an event to the timeline of the running experiment.
+has one file (an entry) for each fault, which is open until the fault is proven undone. A fault's residue is what
+remains of it, as lines for the user. `add_event` writes to the timeline of the running experiment.
 """
 
 from __future__ import annotations
@@ -44,15 +44,15 @@ def undo(target: Platform, entry_file: Path) -> str:
     """
     with journal.lock_entry(entry_file):
         entry = journal.load(entry_file)
-        if not entry.open:
+        if not entry.is_open:
             return f"{entry.title}: was already undone"
         notes: list[str] = []
         remains = _revert(target, entry, notes)
         if remains:
-            add_event("fault", entry.label("residue") | {"left": remains})
+            add_event("fault", entry.event_data("residue") | {"left": remains})
             journal.update(entry_file, status="failed", why="; ".join(remains))
         else:
-            add_event("fault", entry.label("healed"))
+            add_event("fault", entry.event_data("healed"))
             journal.update(entry_file, status="reverted", why="; ".join(notes))
     if remains:
         raise FaultError(f"{entry.title}: something is left: {'; '.join(remains)}")
@@ -72,36 +72,40 @@ def end_hold(target: Platform, entry_file: Path) -> None:
 
 
 def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[str]:
-    """Revert a fault, wait until its traces are gone, and return those that remain.
+    """Revert a fault, wait until its residue is gone, and return what remains of that.
 
     This adds to `notes` what the user should know about the victims, such as a restart after a full disk.
     """
     try:
         fault = create_fault(target, entry.fault, entry.arguments, entry.ttl)
-        ended_at = None  # now
+        ended_at = None  # stands for now
         if traits.of_fault(entry.fault).disk and hasattr(fault, "restore"):
-            # `restore` also waits for the servers to recover, so it says when the fault itself ended. `prompted` makes
-            # them write meanwhile. It is imported late to keep a waiting guardian small, like `after_undo` below.
-            from chaosblink.injection.prompting import forcing_writes
-
-            with forcing_writes(target, entry.fault, [victim.instance for victim in entry.victims], is_full=False):
-                ended_at, recovery_notes = fault.restore(entry.effect())
-                notes.extend(recovery_notes)
+            ended_at, recovery_notes = _restore_disk(target, fault, entry)
+            notes.extend(recovery_notes)
         else:
             fault.revert(entry.effect())
-        add_event("fault", entry.label("reverted") | ({"notes": notes} if notes else {}), at=ended_at)
+        add_event("fault", entry.event_data("reverted") | ({"notes": notes} if notes else {}), at=ended_at)
         for note in notes:
             add_event("mark", {"text": note, round_timeline.TO_USER: True})
-        within = HEAL_TIMEOUT_S * (_PODS_TAKE_LONGER if faults.needs_cluster(entry.fault) else 1)
-        until(lambda: not fault.residue(entry.victims), within, f"nothing is left of {entry.id}")
+        within_s = HEAL_TIMEOUT_S * (_PODS_TAKE_LONGER if faults.needs_cluster(entry.fault) else 1)
+        until(lambda: not fault.residue(entry.victims), within_s, f"nothing is left of {entry.id}")
         has_platform_file = isinstance(target, Target) and target.parts
         if has_platform_file:  # which may name a command for restarted servers
-            from chaosblink.injection.after_start import run_for_restarted_pods
+            from chaosblink.injection.after_start import run_for_restarted_pods  # late, to keep a guardian small
 
             run_for_restarted_pods(target, entry)
     except (PlatformError, Timeout) as error:
         return residue_of(target, entry) or [str(error)]
     return []
+
+
+def _restore_disk(target: Platform, fault: Any, entry: journal.Entry) -> tuple[int, list[str]]:
+    """End a disk fault, and wait until its victims work. Return when the fault ended (ns), and notes for the user."""
+    from chaosblink.injection.prompting import forcing_writes  # late, to keep a guardian small
+
+    with forcing_writes(target, entry.fault, [victim.instance for victim in entry.victims], is_full=False):
+        ended_at, notes = fault.restore(entry.effect())
+    return ended_at, notes
 
 
 def residue_of(target: Platform, entry: journal.Entry) -> list[str]:
@@ -143,7 +147,7 @@ def residue(target: Platform) -> list[str]:
     lines = []
     for entry_file in sorted(journal.folder(target).glob("*.json")):
         entry = journal.load(entry_file)
-        if entry.open:
+        if entry.is_open:
             lines.append(f"{entry.id} is still open ({entry.status})")
         lines.extend(f"{entry.id}: {line}" for line in residue_of(target, entry))
     return lines

@@ -26,7 +26,7 @@ def record_lapsed_faults(target: Target, selector: str = "") -> None:
         with suppress(PlatformError):  # if a host or an agent does not answer, the undo reports that
             fault = driver.create_fault(target, entry.fault, entry.arguments, entry.ttl)
             if escaped := [each.instance for each in entry.victims if _has_escaped(target, fault, each)]:
-                round_timeline.add_event("fault", entry.label("lapsed") | {"victims": escaped})
+                round_timeline.add_event("fault", entry.event_data("lapsed") | {"victims": escaped})
 
 
 def _has_escaped(target: Target, fault: Fault, victim: Victim) -> bool:

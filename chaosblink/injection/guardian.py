@@ -1,14 +1,11 @@
-"""The guardian undoes expired faults, and all faults of a run that has gone silent.
+"""The guardian undoes the faults that a run has left behind. The journal has one file (an entry) for each.
 
-It runs in four ways:
+A fault is due for that when its time to live has ended, or the process that injected it is gone. Our agents on
+Kubernetes nodes use the class `Guardian` directly. As a program (`main`), this module has three uses:
 
-- `start_guardian` and `guard_fault`: as a detached process next to a run, for one fault.
-- `Guardian`: inside our agent on each Kubernetes node.
-- `outlive_the_run`: as the second container of a run's pod.
-- `removing_secrets`: after a run on the user's own servers, to remove that run's secrets from the state folder.
-
-The faults are read from the journal, which has one file (an entry) for each. An entry is open until its fault is
-undone. A fault is due when its time to live has ended, or the process that injected it is gone.
+- One detached process for each fault, next to the run: `start_guardian` starts it, and it runs `guard_fault`.
+- The second container of a run's pod: `outlive_the_run`.
+- Removing a run's secrets once no undo needs them: `removing_secrets` starts it.
 """
 
 from __future__ import annotations
@@ -56,38 +53,32 @@ _EXEC_UNLESS_CANCELLED = 'read -r _ || exec "$@"'
 class Guardian:
     """Watches the faults in the journal below `state`."""
 
-    CONTACT_S = 15.0
+    SILENCE_LIMIT_S = 15.0
     """A run contacts its agents every 3 s. They undo its faults after this many seconds of silence."""
 
-    def __init__(self, state: Path, opened: Callable[[], Platform], heard: float = -CONTACT_S) -> None:
+    def __init__(self, state: Path, opened: Callable[[], Platform], last_heartbeat: float = -SILENCE_LIMIT_S) -> None:
         """Guard the journal. `opened` returns the platform, and is called only for an undo, because it is costly.
 
-        `heard` is the time of the run's last sign of life (`time.monotonic()`). By default the run counts as silent
-        from the start, and with infinity it never does.
+        `last_heartbeat` is the time of the run's last sign of life (`time.monotonic()`). By default the run counts as
+        silent from the start, and with infinity it never does.
         """
         self.state = state
         self._open_platform = opened
-        self._heard = heard
+        self._last_heartbeat = last_heartbeat
         self._last_tried: dict[Path, float] = {}
 
     def note_heartbeat(self) -> None:
         """Record a sign of life from the run."""
-        self._heard = time.monotonic()
+        self._last_heartbeat = time.monotonic()
 
     def undo_due(self) -> list[str]:
         """Undo every fault that is due, and return a line for each. A failed undo is retried at a later call."""
-        lines = []
-        silent = time.monotonic() - self._heard > self.CONTACT_S
-        due = [entry_file for entry_file in journal.open_faults(self) if silent or journal.load(entry_file).due]
-        due = [
-            entry_file
-            for entry_file in due
-            if time.monotonic() - self._last_tried.get(entry_file, -math.inf) >= RETRY_EVERY_S
-        ]
+        due = [entry_file for entry_file in self._due_entries() if self._may_try_again(entry_file)]
         # Each undo waits for its victims to restart. Release the later faults' victims first, so that they start too.
         for entry_file in due[1:]:
             with suppress(PlatformError):
                 end_hold(self._open_platform(), entry_file)
+        lines = []
         for entry_file in due:
             try:
                 lines.append(undo(self._open_platform(), entry_file))
@@ -96,10 +87,18 @@ class Guardian:
             self._last_tried[entry_file] = time.monotonic()
         return lines
 
+    def _due_entries(self) -> list[Path]:
+        """Return the journal's files of the faults that are due. If the run has gone silent, all open ones are."""
+        run_is_silent = time.monotonic() - self._last_heartbeat > self.SILENCE_LIMIT_S
+        return [file for file in journal.open_faults(self) if run_is_silent or journal.load(file).is_due]
+
+    def _may_try_again(self, entry_file: Path) -> bool:
+        return time.monotonic() - self._last_tried.get(entry_file, -math.inf) >= RETRY_EVERY_S
+
     def remove_closed_entries(self) -> None:
         """Remove closed entries, so that the journal does not grow for ever."""
         for entry_file in journal.folder(self).glob("*.json"):
-            if not journal.load(entry_file).open:
+            if not journal.load(entry_file).is_open:
                 for file in entry_file.parent.glob(f"{entry_file.stem}.*"):
                     file.unlink()
 
@@ -118,9 +117,9 @@ def start_guardian(entry_file: Path, program: tuple[str, ...] = ()) -> None:
             start_new_session=True,
         )
     assert process.stdout is not None
-    with process.stdout as answer:
-        ready, _, _ = select.select([answer], [], [], START_TIMEOUT_S)
-        armed = bool(ready) and answer.readline() == ARMED
+    with process.stdout as output:
+        readable, _, _ = select.select([output], [], [], START_TIMEOUT_S)
+        armed = bool(readable) and output.readline() == ARMED
     if not armed:
         process.kill()
     process.wait()  # returns at once, because the guardian is a fork of this child
@@ -134,17 +133,17 @@ def guard_fault(entry_file: Path, opened: Callable[[str], Platform] | None = Non
     if os.fork():
         os._exit(0)  # the parent ends, and the child guards
     os.write(1, ARMED)
-    os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # `arm` closes the pipe after that line
+    os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # `start_guardian` closes the pipe after that line
     open_platform = opened or open_target
     state = entry_file.parent.parent
-    guardian = Guardian(state, lambda: open_platform(entry.platform), heard=math.inf)
+    guardian = Guardian(state, lambda: open_platform(entry.platform), last_heartbeat=math.inf)
 
-    def over() -> bool:
+    def undo_and_see_if_closed() -> bool:
         for line in guardian.undo_due():
             print(line, file=sys.stderr, flush=True)
-        return not entry_file.exists() or not journal.load(entry_file).open
+        return not entry_file.exists() or not journal.load(entry_file).is_open
 
-    until(over, entry.left + RETRY_FOR_S, f"{entry.id} is undone", every=1.0)
+    until(undo_and_see_if_closed, entry.seconds_left + RETRY_FOR_S, f"{entry.id} is undone", every=1.0)
 
 
 @contextmanager
@@ -153,7 +152,7 @@ def removing_secrets(state: Path, *folders: Path) -> Iterator[None]:
 
     While a fault is open, its guardian needs the secrets. A process that outlives this one then removes them later.
     """
-    waiting = subprocess.Popen(
+    sleeping_shell = subprocess.Popen(
         [
             "sh",
             "-c",
@@ -170,22 +169,22 @@ def removing_secrets(state: Path, *folders: Path) -> Iterator[None]:
         cwd="/",
         start_new_session=True,
     )
-    assert waiting.stdin is not None
+    assert sleeping_shell.stdin is not None
     try:
         yield
     finally:
         if _undo_time_left_s(state):
-            waiting.stdin.close()  # the shell now starts the guardian, as it does if this process dies
+            sleeping_shell.stdin.close()  # the shell now starts the guardian, as it does if this process dies
         else:
             _remove_unless_held(state, folders)
-            waiting.communicate(b"\n")  # the line cancels the shell
+            sleeping_shell.communicate(b"\n")  # the line cancels the shell
 
 
 def _undo_time_left_s(state: Path) -> float:
     """Return for how many seconds a guardian may still try to undo a fault; 0 if none is open."""
     with suppress(FaultError, OSError):  # if we cannot read the journal, no guardian can
         faults = journal.open_faults(SimpleNamespace(state=state))
-        return max((journal.load(entry_file).left + RETRY_FOR_S for entry_file in faults), default=0)
+        return max((journal.load(entry_file).seconds_left + RETRY_FOR_S for entry_file in faults), default=0)
     return 0
 
 

@@ -1,11 +1,11 @@
 """Creates faults in a Kubernetes cluster, from the run's side.
 
-An agent is our privileged pod on each node. It injects the faults of processes and packets, which the run requests over
-HTTPS. All other faults use the API. A victim is a server with its current main process (its life), and its `place`
-names its pod and node. To hold a killed server is to keep the kubelet from restarting it.
+Faults of processes and packets are injected by agents, our privileged pods on each node, which the run asks over HTTPS.
+All other faults use the cluster's API. A victim's `place` names its pod and node. To hold a killed server down is to
+keep the kubelet from restarting it.
 
 An agent returns a proof (the evidence of the effect, as JSON) and t0, the moment from which the outage is measured. Its
-clock differs from ours, so each time is known only within a bracket as wide as the request's time on the network.
+clock differs from ours, so each time is known only within the request's time on the network (the bracket).
 """
 
 from __future__ import annotations
@@ -55,41 +55,42 @@ class AgentFault:
         self._arguments = arguments
         if name not in (supported := traits.faults_injected_by_agents()):
             raise FaultError(f"{name} is not supported by a cluster's agents; they support {', '.join(supported)}")
-        self._fault = faults.create(self._name, target, **arguments)  # never injected here, but it checks the arguments
+        # never injected here, but it checks the arguments
+        self._local_fault = faults.create(self._name, target, **arguments)
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
-        """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
+        """Return the selected servers with their current processes, in order of name; PlatformError if one is down."""
         instances = resolve(self._target, selector, seed)
         victims = {}
         for node in sorted({instance.node for instance in instances}):
             if not node:
                 raise FaultError(f"{', '.join(i.name for i in instances if not i.node)} is on no node: already down")
             pods = [self._target.pod_reference(instance) for instance in instances if instance.node == node]
-            lives = self._target.agent(node).ask("lifetimes", {"pods": pods}).result
-            for pod, victim in zip(pods, map(journal.victim_from_json, lives), strict=True):
+            answers = self._target.agent(node).ask("lifetimes", {"pods": pods}).result
+            for pod, victim in zip(pods, map(journal.victim_from_json, answers), strict=True):
                 victims[victim.instance] = replace(victim, place={**victim.place, **pod, "node": node})
         return [victims[instance.name] for instance in instances]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Have every agent inject at the same time; t0 is the earliest moment of the first effect."""
-        is_partition = Leftover.PARTITION in getattr(self._fault, "leaves", ())
+        is_partition = Leftover.PARTITION in getattr(self._local_fault, "leaves", ())
         peers = self._peers(victims) if is_partition else {}  # the agents prove that these become unreachable
         cuts_clients = self._arguments.get("clients", True)
         proxies = [] if cuts_clients else self._proxy_addresses(victims)  # the partition spares these
 
-        def inject_on_node(agent: Agent, its_victims: list[Victim]) -> Reply:
+        def inject_on_node(agent: Agent, victims_on_node: list[Victim]) -> Reply:
             agent.ask("contact", {})  # open the connection first, because its handshake would widen the bracket
             start_heartbeat(agent)  # an agent undoes the faults of a silent run
             details = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses() + proxies, "peers": peers}
-            return agent.ask(self._name, self._request_body(its_victims) | details, INJECT_TIMEOUT_S)
+            return agent.ask(self._name, self._request_body(victims_on_node) | details, INJECT_TIMEOUT_S)
 
-        replies = self._each_node(victims, inject_on_node)
+        replies = self._on_each_node(victims, inject_on_node)
         t0 = min(reply.earliest(reply.result["t0"]) for reply in replies.values())
         proofs = [_on_our_clock(reply.result["proof"], reply) for reply in replies.values()]
         self._check_clients(victims)
-        widest = max(reply.bracket_ns for reply in replies.values())
-        entries = [entry for proof in proofs for entry in proof["victims"]]
-        merged = {"victims": entries, "bracket": time_bracket(t0, t0 + widest)}
+        widest_bracket_ns = max(reply.bracket_ns for reply in replies.values())
+        evidence_by_victim = [entry for proof in proofs for entry in proof["victims"]]
+        merged = {"victims": evidence_by_victim, "bracket": time_bracket(t0, t0 + widest_bracket_ns)}
         return Effect(self._name, victims, t0, {**proofs[0], **merged, "agents": list(replies)})
 
     def revert(self, effect: Effect) -> None:
@@ -107,13 +108,13 @@ class AgentFault:
         asked = time.monotonic_ns()
         replies = self._ask_agents("undo", effect.victims, 2 * UNDO_TIMEOUT_S)
         # An agent's line joins its notes with other text, so look for each note that there can be.
-        reported = {part for reply in replies.values() for line in reply.result for part in line.split("; ")}
-        possible = [
+        reported_phrases = {part for reply in replies.values() for line in reply.result for part in line.split("; ")}
+        possible_notes = [
             note
             for victim in effect.victims
             for note in storage.recovery_notes(victim.instance, storage.RECOVERY_NOTES)
         ]
-        return storage.Restored(asked, [note for note in possible if note in reported])
+        return storage.Restored(asked, [note for note in possible_notes if note in reported_phrases])
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return the traces of the fault that the agents still find."""
@@ -128,11 +129,11 @@ class AgentFault:
 
     def _check_clients(self, victims: list[Victim]) -> None:
         """Let a fault of the network check its effect on the run's clients, which no agent can see."""
-        if isinstance(self._fault, ServerFault) and self._fault.checks_clients:
+        if isinstance(self._local_fault, ServerFault) and self._local_fault.checks_clients:
             hit = {victim.instance for victim in victims}
             for each in self._target.instances():
                 if each.name in hit and each.address and each.port:
-                    self._fault.check_clients(self._target, each)
+                    self._local_fault.check_clients(self._target, each)
 
     def _proxy_addresses(self, victims: list[Victim]) -> list[str]:
         """Return the addresses of a platform file's proxies and applications, unless a peer is in the same pod."""
@@ -160,49 +161,51 @@ class AgentFault:
         return {"fault": self._name, "arguments": self._arguments, "victims": [asdict(victim) for victim in victims]}
 
     def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
-        """Return which agent is responsible for which victims."""
+        """Return, by node, its agent and the victims that this agent breaks. A subclass may choose other agents."""
         nodes = sorted({victim.place["node"] for victim in victims})
         return {node: (self._target.agent(node), [v for v in victims if v.place["node"] == node]) for node in nodes}
 
     def _ask_agents(self, verb: str, victims: list[Victim], within: float) -> dict[str, Reply]:
         """Send each agent this request about its own victims."""
-        return self._each_node(
-            victims, lambda agent, its_victims: agent.ask(verb, self._request_body(its_victims), within)
+        return self._on_each_node(
+            victims, lambda agent, victims_on_node: agent.ask(verb, self._request_body(victims_on_node), within)
         )
 
-    def _each_node(self, victims: list[Victim], ask: Callable[[Agent, list[Victim]], T]) -> dict[str, T]:
+    def _on_each_node(self, victims: list[Victim], ask: Callable[[Agent, list[Victim]], T]) -> dict[str, T]:
         """Call `ask` for all nodes at once, each with its agent and its victims, and return the results by node."""
         try:
-            asked = self._by_node(victims)
-            with ThreadPoolExecutor(max_workers=len(asked) or 1) as pool:
-                return dict(zip(asked, pool.map(lambda pair: ask(*pair), asked.values()), strict=True))
+            work_by_node = self._by_node(victims)
+            with ThreadPoolExecutor(max_workers=len(work_by_node) or 1) as pool:
+                results = pool.map(lambda agent_and_victims: ask(*agent_and_victims), work_by_node.values())
+                return dict(zip(work_by_node, results, strict=True))
         except PlatformError as error:
             raise FaultError(str(error)) from None
 
 
-def _on_our_clock(value: Any, reply: Reply, moment: bool = False) -> Any:
+def _on_our_clock(value: Any, reply: Reply, holds_times: bool = False) -> Any:
     """Return a proof with every time of the agent's clock replaced by the earliest possible time of ours.
 
-    `moment` says that `value` lies below a key that holds times.
+    `holds_times` says that `value` lies below a key that holds times.
     """
     if isinstance(value, dict):
         return {
-            key: _on_our_clock(inner, reply, moment or key in TIME_KEYS or key == "pids_gone_at")
+            key: _on_our_clock(inner, reply, holds_times or key in TIME_KEYS or key == "pids_gone_at")
             for key, inner in value.items()
         }
     if isinstance(value, list):
-        return [_on_our_clock(inner, reply, moment) for inner in value]
-    return reply.earliest(value) if moment and isinstance(value, int) else value
+        return [_on_our_clock(inner, reply, holds_times) for inner in value]
+    return reply.earliest(value) if holds_times and isinstance(value, int) else value
 
 
 class ClusterDriver(faults.Driver):
     """Creates the faults of pods. A fault's class gets the time to live if it has the argument `ttl`."""
 
     def refusal(self, name: str) -> str:
-        needs_local = faults.needs(name) is Needs.NAMESPACES and name not in traits.faults_injected_by_agents()
+        """Return why a fault is impossible here; empty if it is possible."""
+        only_works_locally = faults.needs(name) is Needs.NAMESPACES and name not in traits.faults_injected_by_agents()
         if why := super().refusal(name):
             return why
-        return f"{name} needs a local platform" if needs_local else ""
+        return f"{name} needs a local platform" if only_works_locally else ""
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
         if name == "switchover":

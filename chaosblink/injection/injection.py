@@ -75,11 +75,13 @@ def inject_planned(target: Platform, entry: journal.Entry, arm: Callable[[Path],
         fault = driver.create_fault(target, entry.fault, entry.arguments, entry.ttl)
         traits = recording_traits.timeline_data(entry.fault)
         with journal.lock_entry(entry_file):
-            add_event("fault", entry.label("injecting"))
+            add_event("fault", entry.event_data("injecting"))
             with prompting.forcing_writes(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
                 effect = fault.inject(entry.victims)
             journal.update(entry_file, status="injected", t0=effect.t0, proof=effect.proof)
-            add_event("fault", entry.label("bitten") | traits | {"proof": effect.proof}, at=effect.t0)  # it took effect
+            add_event(
+                "fault", entry.event_data("bitten") | traits | {"proof": effect.proof}, at=effect.t0
+            )  # it took effect
     except (PlatformError, Timeout) as error:
         journal.update(entry_file, status="failed", why=str(error))
         raise FaultError(f"{entry.fault}: {error} ({undo(target, entry_file)})") from None

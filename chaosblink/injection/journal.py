@@ -1,9 +1,8 @@
-"""The journal of faults: one JSON file for each, which is on disk before anything is broken.
+"""The journal of faults: one JSON file (an entry) for each fault, which is on disk before anything is broken.
 
 With it, any process can undo a fault: the run itself, `chaosblink rollback`, or the guardian, which takes over when the
-run dies or the fault's time to live ends. An entry is open until the fault is proven undone.
-
-`add_event` also records faults in the timeline of the current round, which is one execution of an experiment.
+run dies or the fault's time to live ends. `plan` creates an entry, and `update` changes its status under `lock_entry`.
+An entry is open until the fault is proven undone.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ from chaosblink.system.state import write_private
 Status = Literal["planned", "injected", "reverted", "failed"]
 LOCK_TIMEOUT_S = 120.0
 """Longer than any injection or revert takes; if a lock is held longer, its holder hangs."""
-_PRIVATE = ".private"
+_PRIVATE_SUFFIX = ".private"
 """The suffix of the file beside an entry that holds its commands and secrets."""
 
 
@@ -42,13 +41,7 @@ class Journaled(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One fault on disk. `failed` means it could not be injected or undone, and something of it may be left.
-
-    `expires` is seconds on this boot's clock (CLOCK_BOOTTIME, which also runs while the machine sleeps); `boot_id`
-    tells one boot from another. `injector` is pid and start tick of the process that injects it; empty in old journals.
-    `t0` (ns) is its first effect, and `proof` the evidence. `why` has an error or the undo's notes, and `wall` is the
-    wall-clock time at which it was planned.
-    """
+    """One fault on disk."""
 
     id: str
     platform: str
@@ -57,21 +50,29 @@ class Entry:
     selector: str
     victims: list[Victim]
     ttl: float
+    """The time to live in seconds."""
     expires: float
+    """The end of that time, in seconds of CLOCK_BOOTTIME, which also runs while the machine sleeps."""
     boot: str
+    """The id of the boot to which `expires` refers."""
     status: Status = "planned"
+    """`failed` means that it could not be injected or undone, and something of it may be left."""
     t0: int = 0
+    """The time of its first effect (monotonic ns); 0 if it has had none."""
     proof: dict[str, Any] = field(default_factory=dict)
     why: str = ""
+    """The error if it has failed, and otherwise the undo's notes for the user."""
     wall: str = ""
+    """The wall-clock time at which it was planned."""
     injector: str = ""
+    """The pid and start tick of the process that injects it; empty in old journals."""
     format: int = text_files.FORMAT_VERSION
 
     def effect(self) -> Effect:
         """Return the fault as an effect that can be reverted; t0 and proof are empty if it never took effect."""
         return Effect(self.fault, self.victims, self.t0, self.proof, self.id, self.selector, self.arguments)
 
-    def label(self, event: str) -> dict[str, Any]:
+    def event_data(self, event: str) -> dict[str, Any]:
         """Return the data of a timeline event for this fault."""
         names = [victim.instance for victim in self.victims]
         return {"event": event, "id": self.id, "fault": self.fault, "selector": self.selector, "victims": names}
@@ -83,27 +84,22 @@ class Entry:
         return f"{self.fault} of {self.selector} ({names})" if self.selector else f"{self.fault} of {names}"
 
     @property
-    def open(self) -> bool:
+    def is_open(self) -> bool:
         """Whether traces of the fault may be left."""
         return self.status != "reverted"
 
     @property
-    def due(self) -> bool:
+    def is_due(self) -> bool:
         """Whether a guardian must undo it: it has expired, or the process that injected it is gone."""
         pid, _, tick = self.injector.partition(" ")
-        if self.left <= 0:
+        if self.seconds_left <= 0:
             return True
         return bool(pid) and str(processes.start_tick(int(pid))) != tick
 
     @property
-    def left(self) -> float:
+    def seconds_left(self) -> float:
         """Seconds until the fault expires; 0 after another boot, which ended every process and namespace."""
-        return max(0.0, self.expires - now()) if self.boot == boot_id() else 0.0
-
-
-def now() -> float:
-    """Return the seconds since boot, sleep included."""
-    return processes.seconds_since_boot()
+        return max(0.0, self.expires - processes.seconds_since_boot()) if self.boot == boot_id() else 0.0
 
 
 def boot_id() -> str:
@@ -131,7 +127,7 @@ def plan(
         selector=selector,
         victims=victims,
         ttl=ttl,
-        expires=now() + ttl,
+        expires=processes.seconds_since_boot() + ttl,
         boot=boot_id(),
         wall=time.strftime("%Y-%m-%dT%H:%M:%S%z"),
         injector=f"{os.getpid()} {processes.start_tick(os.getpid())}",
@@ -151,36 +147,38 @@ def save(entry_file: Path, entry: Entry) -> None:
     The file has no command and no secret. A private file beside it has those, for as long as the fault is open.
     """
     content = asdict(entry)
-    private = entry_file.with_suffix(_PRIVATE)
+    private_file = entry_file.with_suffix(_PRIVATE_SUFFIX)
     redacted = content | {
         "arguments": redacted_values(entry.arguments),
         "victims": [victim | {"place": _without_commands(victim["place"])} for victim in content["victims"]],
     }
     originals = {key: content[key] for key in redacted if redacted[key] != content[key]}
-    if originals and entry.open:
-        _write_durably(private, json.dumps(originals))
+    if originals and entry.is_open:
+        _write_durably(private_file, json.dumps(originals))
     for key in ("why", "proof"):  # these may quote a secret too, but no undo needs their originals
         redacted[key] = json.loads(without_known_secrets(json.dumps(content[key])))
     _write_durably(entry_file, json.dumps(redacted, indent=1))
-    if not entry.open:
-        private.unlink(missing_ok=True)
+    if not entry.is_open:
+        private_file.unlink(missing_ok=True)
 
 
 def _without_commands(place: dict[str, Any]) -> dict[str, Any]:
-    """Return a victim's place without the commands of its entry in the platform file."""
-    entry = place.get("entry", {})
-    commands = dict.fromkeys(entry.keys() & COMMAND_KEYS, REDACTION_MARK)
-    return place | {"entry": redacted_values(entry) | commands} if entry else place
+    """Return a victim's `place` without the commands that the user's platform file has for its server."""
+    server_keys = place.get("entry", {})
+    if not server_keys:
+        return place
+    commands = dict.fromkeys(server_keys.keys() & COMMAND_KEYS, REDACTION_MARK)
+    return place | {"entry": redacted_values(server_keys) | commands}
 
 
-def _write_durably(entry_file: Path, text: str) -> None:
+def _write_durably(destination: Path, text: str) -> None:
     """Replace a file with one that only this user can read, and wait until it is on disk."""
-    draft = entry_file.with_suffix(".draft")
+    draft = destination.with_suffix(".draft")
     write_private(draft, text.encode())
     with draft.open("rb") as file:
         os.fsync(file.fileno())
-    draft.replace(entry_file)
-    directory = os.open(entry_file.parent, os.O_RDONLY)
+    draft.replace(destination)
+    directory = os.open(destination.parent, os.O_RDONLY)
     try:
         os.fsync(directory)
     finally:
@@ -193,7 +191,7 @@ def load(entry_file: Path) -> Entry:
         content = json.loads(entry_file.read_text(encoding="utf-8"))
         text_files.check_format(content, Path(entry_file.name))
         with suppress(FileNotFoundError):  # the fault is closed, has no secrets, or is from an earlier release
-            content |= json.loads(entry_file.with_suffix(_PRIVATE).read_text(encoding="utf-8"))
+            content |= json.loads(entry_file.with_suffix(_PRIVATE_SUFFIX).read_text(encoding="utf-8"))
         content["victims"] = [victim_from_json(victim) for victim in content["victims"]]
         return Entry(**content)
     except (OSError, ValueError, TypeError, KeyError) as error:
@@ -239,4 +237,4 @@ def open_faults(target: Journaled) -> list[Path]:
 @lru_cache(maxsize=1024)
 def _is_open(entry_file: Path, _version: tuple[int, ...]) -> bool:
     """Return whether an entry is open. Guardians ask twice a second, so the answer is cached for each `_version`."""
-    return load(entry_file).open
+    return load(entry_file).is_open

@@ -50,9 +50,8 @@ class HostsDriver(faults.Driver):
         for server in servers.values():
             if why := fault_class.refusal(server):
                 return why
-        return prompting.why_disk_unaffected(
-            self.target, name, servers
-        )  # for a full disk, the server must be able to write
+        # for a full disk, the server must be able to write
+        return prompting.why_disk_unaffected(self.target, name, servers)
 
     def warnings(self) -> list[str]:
         """Return, without repetitions, why faults are impossible for the servers that keep data.

@@ -26,7 +26,7 @@ from chaosblink.platforms.hosts.reach import NetworkView, Route
 from chaosblink.platforms.hosts.rules import Opening
 from chaosblink.platforms.hosts.target import HostsTarget
 
-TRIES = 3
+ATTEMPTS_BEFORE = 3
 """How often the routes are tried before the partition if none works, because a busy machine may miss one second."""
 T = TypeVar("T")
 R = TypeVar("R")
@@ -38,61 +38,66 @@ class PartitionProof:
     def __init__(
         self,
         target: HostsTarget,
-        name: str,
-        clients: bool,
-        spared: Collection[Opening],
-        group: str,
-        side: ClientSide | None = None,
+        victim_name: str,
+        cuts_clients: bool,
+        openings: Collection[Opening],
+        victim_cgroup: str,
+        client_side: ClientSide | None = None,
     ) -> None:
-        """Find the routes of the victim `name` that work now; FaultError if none could prove the partition.
+        """Find the routes of the victim `victim_name` that work now; FaultError if none could prove the partition.
 
-        `clients` says whether the run's clients are cut off too, and `spared` are the packets that the rules let pass.
-        `group` is the victim's control group, if the rules match by that. `side` has the proxies that stay connected.
+        `cuts_clients` says whether the run's clients are cut off too, and `openings` are the packets that the rules let
+        pass. `victim_cgroup` is the victim's control group, if the rules match by that. `client_side` has the proxies
+        that stay connected.
         """
         self._target = target
-        self._cuts_clients = clients
-        self._spared = spared
-        self._client_side = {"spared": side.spared if side else [], "clients_cut_off": side.cut_off if side else []}
-        self._views: dict[str, NetworkView] = {}
+        self._cuts_clients = cuts_clients
+        self._openings = openings
+        self._client_evidence = {
+            "spared": client_side.spared if client_side else [],
+            "clients_cut_off": client_side.cut_off if client_side else [],
+        }
+        self._views_by_name: dict[str, NetworkView] = {}
         for each in target.instances():
             with suppress(PlatformError):  # a server that is no store need not let the suite into its network
-                self._views[each.name] = reach.view_of(each, target.server(each), target.network(each.name))
-        self._victim = replace(self._views[name], group=group)
-        self._views[name] = self._victim
-        peers = [each for each in self._views.values() if self._is_across_partition(each)]
-        possible = self._possible_routes(peers)
-        self._routes: list[Route] = []
-        for _ in range(TRIES):
-            self._routes = self._working_routes(possible)
-            if self._routes:
+                self._views_by_name[each.name] = reach.view_of(each, target.server(each), target.network(each.name))
+        self._victim_view = replace(self._views_by_name[victim_name], group=victim_cgroup)
+        self._views_by_name[victim_name] = self._victim_view
+        peers = [each for each in self._views_by_name.values() if self._is_across_partition(each)]
+        possible_routes = self._possible_routes(peers)
+        self._routes_before: list[Route] = []
+        for _ in range(ATTEMPTS_BEFORE):
+            self._routes_before = self._working_routes(possible_routes)
+            if self._routes_before:
                 break
-        component = self._victim.instance.component
+        component = self._victim_view.instance.component
         has_peers = any(peer.instance.component == component for peer in peers)
         # Servers that have a leader replicate, so some connection between them must work.
-        if not self._routes and components.SERVER_CLASSES[component].leading and has_peers:
+        if not self._routes_before and components.SERVER_CLASSES[component].leading and has_peers:
             why = "so nothing could show that a partition separates them"
-            raise FaultError(f"no connection between {name} and its peers works before the partition, {why}")
+            raise FaultError(f"no connection between {victim_name} and its peers works before the partition, {why}")
 
     def evidence(self) -> dict[str, Any]:
         """Return the evidence that the partition is what it says; FaultError with the cause if it is not."""
-        instance = self._victim.instance
+        instance = self._victim_view.instance
         with ThreadPoolExecutor(1) as background:
             client_check = background.submit(self._check_clients, instance)
-            if still_working := self._working_routes(self._routes, must_try=True):
+            if still_working := self._working_routes(self._routes_before, must_try=True):
                 why = "" if self._cuts_clients else "; a peer must not come from the same address as this run's clients"
                 raise FaultError(f"{instance.name} is not cut off: {still_working[0]}{why}")
             client_check.result()
         failing = [
-            f"{route.source} to {route.to} at {route.end.address} port {route.end.port}" for route in self._routes
+            f"{route.source} to {route.to} at {route.end.address} port {route.end.port}"
+            for route in self._routes_before
         ]
-        return {"unreachable": failing, "serves_clients": not self._cuts_clients, **self._client_side}
+        return {"unreachable": failing, "serves_clients": not self._cuts_clients, **self._client_evidence}
 
     def _is_across_partition(self, other: NetworkView) -> bool:
         """Return whether the partition separates a server from the victim.
 
         If a whole machine is cut off, the servers on it still reach each other.
         """
-        victim = self._victim
+        victim = self._victim_view
         cuts_whole_machine = victim.network.get("cuts") == "machine"
         if not cuts_whole_machine:
             return other is not victim
@@ -100,7 +105,7 @@ class PartitionProof:
 
     def _possible_routes(self, peers: list[NetworkView]) -> list[Route]:
         """Return the routes between the victim and its peers, in both directions."""
-        victim = self._victim
+        victim = self._victim_view
         routes = []
         # The far ends of each server's open connections show which addresses it really uses.
         from_victim, *from_peers = _map_in_parallel(NetworkView.connected_to, [victim, *peers])
@@ -119,17 +124,17 @@ class PartitionProof:
         That is so for a proxy's routes, for ssh through a peer, and for a network disk that a peer serves. An `Opening`
         has the other side's `address` and port (`far`), and the victim's own port (`near`).
         """
-        if route.source in self._client_side["spared"]:
+        if route.source in self._client_evidence["spared"]:
             return True
-        if route.source == self._victim.instance.name:
-            return any((each.address, each.far) == route.end for each in self._spared)
-        addresses = self._views[route.source].addresses
-        return any(each.address in addresses and each.near == route.end.port for each in self._spared)
+        if route.source == self._victim_view.instance.name:
+            return any((each.address, each.far) == route.end for each in self._openings)
+        addresses = self._views_by_name[route.source].addresses
+        return any(each.address in addresses and each.near == route.end.port for each in self._openings)
 
     def _leads_to_floating_address(self, route: Route) -> bool:
         """Return whether it leads to the applications' address, which another server may take over."""
         service_hosts = {host for service in self._target.services().values() for host, _ in service.entrances}
-        server_addresses = {view.instance.address for view in self._views.values()}
+        server_addresses = {view.instance.address for view in self._views_by_name.values()}
         return route.end.address in service_hosts - server_addresses
 
     def _working_routes(self, routes: list[Route], must_try: bool = False) -> list[Route]:
@@ -138,8 +143,8 @@ class PartitionProof:
         With `must_try`, PlatformError if the routes of a running server could not be tried.
         """
 
-        def from_one(source: str) -> list[Route]:
-            view = self._views[source]
+        def working_from(source: str) -> list[Route]:
+            view = self._views_by_name[source]
             from_here = [route for route in routes if route.source == source]
             try:
                 reached = view.reaches({route.end for route in from_here})
@@ -150,7 +155,7 @@ class PartitionProof:
             return [route for route in from_here if route.end in reached]
 
         sources = sorted({route.source for route in routes})
-        return [route for working in _map_in_parallel(from_one, sources) for route in working]
+        return [route for working in _map_in_parallel(working_from, sources) for route in working]
 
     def _check_clients(self, instance: Instance) -> None:
         """Raise FaultError if the run's clients are on the wrong side of the partition."""
@@ -185,6 +190,6 @@ def _accepts(instance: Instance, within: float) -> bool:
     return False
 
 
-def _map_in_parallel(ask: Callable[[T], R], each: Iterable[T]) -> list[R]:
+def _map_in_parallel(function: Callable[[T], R], items: Iterable[T]) -> list[R]:
     with ThreadPoolExecutor(16) as pool:
-        return list(pool.map(ask, each))
+        return list(pool.map(function, items))

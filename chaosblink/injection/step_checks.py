@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 from string import Template
 from typing import Any
 
@@ -21,9 +22,32 @@ from chaosblink.system.schemas import did_you_mean
 
 OUR_MODULE_PREFIX = "chaosblink."
 """Prefix of the modules whose functions are checked."""
-TIMEOUT = ("timeout",)
 RANGE_CHECKED_ARGUMENTS = ("ms", "percent", "seconds", "inbound", "outbound")
 """Arguments whose limits the class of a fault checks when it is created."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Variables:
+    """What references such as `${name}` in a step may refer to."""
+
+    configuration: dict[str, Any]
+    set_at_run_time: set[str]
+    """The names that get a value only when the experiment runs."""
+
+    def resolve(self, values: dict[str, Any]) -> dict[str, Any]:
+        """Return the values that are known now, with their references replaced; PlatformError for one that never is."""
+        resolved: dict[str, Any] = {}
+        for name, value in values.items():
+            references = Template(str(value)).get_identifiers()
+            unknown_now = [each for each in references if each not in self.configuration]
+            for reference in unknown_now:
+                has_braces = f"${{{reference}}}" in str(value)  # a bare `$word` may be ordinary text
+                if has_braces and reference not in self.set_at_run_time:
+                    remedy = f"add it to `configuration`, or use --var {reference}=..."
+                    raise PlatformError(f"{name}: {reference} has no value: {remedy}")
+            if not unknown_now:
+                resolved |= substitute({name: value}, self.configuration, None)
+        return resolved
 
 
 def check_and_convert_steps(
@@ -34,19 +58,19 @@ def check_and_convert_steps(
     `configuration` has the values of references such as `${name}`. `later` names those that get a value only when the
     experiment runs, as its secrets do. An argument with such a reference is not checked here.
     """
-    secrets: list[str] = []
+    secret_names: list[str] = []
     for group in (experiment.get("secrets") or {}).values():
         if isinstance(group, dict):
-            secrets.extend(group)
-    later = {*later, *secrets} - set(configuration)
+            secret_names.extend(group)
+    variables = _Variables(configuration, set_at_run_time={*later, *secret_names} - set(configuration))
     for step in _steps(experiment):
         provider = step.get("provider") or {}
         try:
-            _convert_times(step.get("pauses") or {}, ("before", "after"), configuration, later)
-            _convert_times(step, TIMEOUT, configuration, later)
-            _convert_times(provider, TIMEOUT, configuration, later)
+            _convert_times(step.get("pauses") or {}, ["before", "after"], variables)
+            _convert_times(step, ["timeout"], variables)
+            _convert_times(provider, ["timeout"], variables)
             if str(provider.get("module")).startswith(OUR_MODULE_PREFIX):
-                _prepare_call(provider, configuration, later)
+                _check_and_convert_call(provider, variables)
         except PlatformError as error:
             raise PlatformError(f"step {step.get('name')!r}: {error}") from None
 
@@ -57,32 +81,14 @@ def _steps(experiment: dict[str, Any]) -> Iterator[dict[str, Any]]:
     yield from experiment.get("rollbacks") or ()
 
 
-def _with_references_replaced(
-    values: dict[str, Any], configuration: dict[str, Any], later: Collection[str]
-) -> dict[str, Any]:
-    """Return the values that are known now, with their references replaced; PlatformError for one that never is."""
-    resolved: dict[str, Any] = {}
-    for name, value in values.items():
-        missing = [each for each in Template(str(value)).get_identifiers() if each not in configuration]
-        if unset := [each for each in missing if each not in later and f"${{{each}}}" in str(value)]:
-            raise PlatformError(
-                f"{name}: {unset[0]} has no value: add it to `configuration`, or use --var {unset[0]}=..."
-            )
-        if not missing:
-            resolved |= substitute({name: value}, configuration, None)
-    return resolved
-
-
-def _convert_times(
-    mapping: dict[str, Any], keys: tuple[str, ...], configuration: dict[str, Any], later: Collection[str]
-) -> None:
+def _convert_times(mapping: dict[str, Any], keys: list[str], variables: _Variables) -> None:
     """Replace the durations under these keys with seconds."""
     times = {key: mapping[key] for key in keys if isinstance(mapping.get(key), str | int | float)}
-    for key, value in _with_references_replaced(times, configuration, later).items():
-        mapping[key] = _seconds(key, value)
+    for key, value in variables.resolve(times).items():
+        mapping[key] = _as_seconds(key, value)
 
 
-def _seconds(name: str, value: Any) -> float:
+def _as_seconds(name: str, value: Any) -> float:
     try:
         return convert_number("within", value, whole=False)  # `within` has the same rules: seconds, and not negative
     except ValueError as wanted:
@@ -90,14 +96,14 @@ def _seconds(name: str, value: Any) -> float:
         raise PlatformError(f"{what} takes {wanted}, not {value!r}") from None
 
 
-def _prepare_call(provider: dict[str, Any], configuration: dict[str, Any], later: Collection[str]) -> None:
+def _check_and_convert_call(provider: dict[str, Any], variables: _Variables) -> None:
     """Check a step's call of one of our functions, and replace its numeric arguments with their converted values."""
     try:
         function = getattr(importlib.import_module(provider["module"]), provider["func"])
     except (ImportError, AttributeError):
         return  # Chaos Toolkit's own validation reports an unknown function
     passed = provider.get("arguments") or {}
-    typed = convert_arguments(function, _with_references_replaced(passed, configuration, later))
+    typed = convert_arguments(function, variables.resolve(passed))
     passed.update({name: value for name, value in typed.items() if isinstance(value, int | float)})
     if why := _why_impossible(provider["func"].replace("_", "-"), typed):
         raise PlatformError(why)
@@ -108,9 +114,9 @@ def _why_impossible(activity: str, passed: dict[str, Any]) -> str:
 
     `activity` is the action's or probe's name with dashes. An action that injects a fault has that fault's name.
     """
-    limited = {name: passed[name] for name in RANGE_CHECKED_ARGUMENTS if name in passed}
-    if limited and faults.needs(activity) in (Needs.PROCESSES, Needs.NAMESPACES):
-        faults.create(activity, target=None, **limited)  # created only so that it checks its arguments
+    range_checked = {name: passed[name] for name in RANGE_CHECKED_ARGUMENTS if name in passed}
+    if range_checked and faults.needs(activity) in (Needs.PROCESSES, Needs.NAMESPACES):
+        faults.create(activity, target=None, **range_checked)  # created only so that it checks its arguments
     named_components = list(passed.get("components", ()))
     if "component" in passed:
         named_components.append(passed["component"])
@@ -130,16 +136,16 @@ def _why_no_victim(activity: str, victim: str) -> str:
 
     A component with sets is sharded, and each set has its own leader. `leading` is the name of the leader's role.
     """
-    parts = selectors.PATTERN.fullmatch(victim)
-    if not parts or not (server_class := components.SERVER_CLASSES.get(parts["component"])):
+    selector = selectors.PATTERN.fullmatch(victim)
+    if not selector or not (server_class := components.SERVER_CLASSES.get(selector["component"])):
         return ""
-    if parts["set"] and not server_class.has_sets:
+    if selector["set"] and not server_class.has_sets:
         return f"{victim}: {server_class.name} has no sets"
-    if parts["set"] and int(parts["set"]) == 0:
+    if selector["set"] and int(selector["set"]) == 0:
         return f"{victim}: sets are counted from 1"
-    selects_leader = parts["role"] == server_class.leading
-    has_one_leader = parts["set"] or not server_class.has_sets
-    if selects_leader and int(parts["count"] or 1) > 1 and has_one_leader:
+    selects_leader = selector["role"] == server_class.leading
+    has_one_leader = selector["set"] or not server_class.has_sets
+    if selects_leader and int(selector["count"] or 1) > 1 and has_one_leader:
         return f"{victim}: there is only one {server_class.leading}"
     if activity == "switchover" and not selects_leader:
         leaders = ", ".join(

@@ -49,18 +49,18 @@ def lag_then_kill(target: Target, selector: str, ttl: float, seconds: float) -> 
     arguments = {"stays_down": True}
     kill_fault = driver.create_fault(target, "kill", arguments, ttl)
     victims = victims_of(kill_fault, target, selector=selector_for(leader))
-    kill = journal.plan(target, "kill", arguments, selector, victims, ttl)
-    guardian.start_guardian(journal.entry_path(target, kill.id))
+    kill_entry = journal.plan(target, "kill", arguments, selector, victims, ttl)
+    guardian.start_guardian(journal.entry_path(target, kill_entry.id))
     try:
-        lag = inject(target, "lag", selector, ttl, followers={each.name: each.address for each in followers})
-        proof = _prove_lag(component, leader, followers, lag, seconds)
+        lag_effect = inject(target, "lag", selector, ttl, followers={each.name: each.address for each in followers})
+        proof = _prove_lag(component, leader, followers, lag_effect, seconds)
     except Exception as error:  # client libraries raise their own types
         why = f"{leader.name} was not killed, because the lag is not proven: {one_line(error)}"
         round_timeline.add_event("mark", {"text": why, round_timeline.TO_USER: True})
         driver.undo_all(target, selector)
         raise FaultError(why) from None
     round_timeline.add_event("mark", {"text": proof, round_timeline.TO_USER: True})
-    return inject_planned(target, kill, arm=lambda _: None)  # its guardian runs already
+    return inject_planned(target, kill_entry, arm=lambda _: None)  # its guardian runs already
 
 
 def _prove_lag(
@@ -73,21 +73,24 @@ def _prove_lag(
         position = component.position(partial(component.ask, instance), component.known)
         return None if position is None else position.offset
 
-    goal = None
+    leader_offset = None
     if component.leader_runs_ahead:  # a Raft leader does not, so only the dropped packets can prove its lag
         component.advance(partial(component.ask, leader))  # moves its log on, even if no client writes
         _sleep_until(lag, seconds / 2)
-        goal = offset(leader)
+        leader_offset = offset(leader)
     _sleep_until(lag, seconds)
-    if goal is None:
+    if leader_offset is None:
         return f"the lag is proven: packets from {leader.name} to its followers were dropped"
     with ThreadPoolExecutor() as pool:
-        reached = dict(zip(followers, pool.map(offset, followers), strict=True))
+        follower_offsets = dict(zip(followers, pool.map(offset, followers), strict=True))
     # A follower that does not tell its offset is not proven to be behind.
-    behind = {follower.name: 0 if at is None else goal - at for follower, at in reached.items()}
-    if caught_up := [name for name, gap in behind.items() if gap <= 0]:
+    gap_by_follower = {
+        follower.name: 0 if follower_offset is None else leader_offset - follower_offset
+        for follower, follower_offset in follower_offsets.items()
+    }
+    if caught_up := [name for name, gap in gap_by_follower.items() if gap <= 0]:
         raise FaultError(f"{', '.join(caught_up)} did not fall behind")
-    return f"the lag is proven: {', '.join(behind)} fell behind {leader.name}"
+    return f"the lag is proven: {', '.join(gap_by_follower)} fell behind {leader.name}"
 
 
 def _check_length(seconds: float) -> None:

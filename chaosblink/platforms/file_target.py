@@ -83,9 +83,9 @@ class FileTarget(Target):
                 name, path, self._header_secret, self._private, self._directory
             )
         _remember_secrets(services)
-        return {name: asdict(self._without_secrets(name, service)) for name, service in services.items()}
+        return {name: asdict(self._move_secrets_to_files(name, service)) for name, service in services.items()}
 
-    def _without_secrets(self, name: str, service: Service) -> Service:
+    def _move_secrets_to_files(self, name: str, service: Service) -> Service:
         """Move each setting that holds a secret to a private file, because a run's folder records the settings."""
         redacted = redaction.redacted_values(service.settings)
         settings = dict(service.settings)
@@ -103,9 +103,9 @@ class FileTarget(Target):
         """Return the secret in a header of a path; `key` names that header in a PlatformError."""
         raise NotImplementedError
 
-    def use_services(self, looked_up: dict[str, Any]) -> Services:
+    def use_services(self, services_json: dict[str, Any]) -> Services:
         """Return the services from the JSON of `look_up_services`, and set the variables that their clients need."""
-        services = {name: Service(**service) for name, service in looked_up.items()}
+        services = {name: Service(**service) for name, service in services_json.items()}
         # These variables change how clients verify TLS, and may be left from a platform that was opened before.
         for variable in (BY_ADDRESS_VARIABLE, UNVERIFIED_VARIABLE):
             os.environ.pop(variable, None)

@@ -74,24 +74,29 @@ def sanitize(log: str, secrets: Iterable[str]) -> str:
 def _lines_without_data(log: str) -> Iterator[str]:
     """Yield the lines of a log without the statements, commands and rows that servers quote."""
     lines = iter(log.split("\n"))
-    in_data = False  # whether the previous line had data, which indented lines may continue
+    after_data = False  # whether the previous line had data, which indented lines may continue
     for line in lines:
-        if in_data and _CONTINUATION_LINE.match(line):
+        if after_data and _CONTINUATION_LINE.match(line):
             continue
         if csv_prefix := _CSV_RECORD.match(line):
             line = line[: csv_prefix.end()] + _csv_as_line(line[csv_prefix.end() :], lines)
         elif (record := _json_without_data(line)) is not None:
-            if record:
+            is_complete = record != ""
+            if is_complete:
                 yield record
             continue
-        data = _ONLY_DATA.search(line)
-        message = _MESSAGE.search(line)
-        is_only_data = data and not (message and message.start() < data.start())
+        data_marker = _ONLY_DATA.search(line)
+        message_start = _MESSAGE.search(line)
+        is_only_data = data_marker and not (message_start and message_start.start() < data_marker.start())
         if is_only_data:
-            in_data = True
+            after_data = True
             continue
-        kept = line[: message.end()] + _without_data(line[message.end() :]) if message else _without_quotation(line)
-        in_data = kept != line
+        kept = (
+            line[: message_start.end()] + _without_data(line[message_start.end() :])
+            if message_start
+            else _without_quotation(line)
+        )
+        after_data = kept != line
         yield kept
 
 

@@ -29,6 +29,8 @@ PATTERN = re.compile(
 """Matches `component/role[@set][:count]`. The component `servers.NAME` is one that the user has added."""
 _BY_NAME = re.compile(r"(?P<component>[a-z]+|servers\.[a-z0-9-]+)/=\S+")
 """Matches `component/=name`."""
+_ANY_ROLE = ("any", "nearest", "*")
+"""These words select among the servers that are up, whatever their roles."""
 
 
 class SelectorError(PlatformError):
@@ -44,28 +46,29 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     `nearest` is like `any`, but prefers the node of the run's clients.
     `component/=name` is one server, whatever its role.
     """
-    parts = PATTERN.fullmatch(selector)
-    if parts is None:
+    parsed = PATTERN.fullmatch(selector)
+    if parsed is None:
         return _resolve_names(target, selector)
-    component = components.for_target(target, parts["component"])
-    candidates = _instances_of_set(selector, component, parts["set"])
-    if parts["role"] in ("*", "any", "nearest"):
-        if parts["role"] == "nearest":
-            on_own_node = [each for each in candidates if each.node == os.environ.get(_OWN_NODE_VARIABLE)]
-            candidates = on_own_node or candidates
+    role = parsed["role"]
+    component = components.for_target(target, parsed["component"])
+    candidates = _instances_of_set(selector, component, parsed["set"])
+    if role == "nearest":
+        on_own_node = [each for each in candidates if each.node == os.environ.get(_OWN_NODE_VARIABLE)]
+        candidates = on_own_node or candidates
+    if role in _ANY_ROLE:
         matching = [instance for instance in candidates if target.lifetime(instance)]
-        roles = {i.name: "up" if i in matching else "down" for i in candidates}
+        states = {instance.name: "up" if instance in matching else "down" for instance in candidates}
     else:
-        roles = {instance.name: component.role(instance) for instance in candidates}
-        matching = [instance for instance in candidates if roles[instance.name] == parts["role"]]
+        states = {instance.name: component.role(instance) for instance in candidates}
+        matching = [instance for instance in candidates if states[instance.name] == role]
     if not matching:
-        seen = ", ".join(f"{name} {role or '(no answer)'}" for name, role in roles.items())
+        seen = ", ".join(f"{name} {state or '(no answer)'}" for name, state in states.items())
         raise SelectorError(f"{selector} matches nothing now ({seen}): a fault needs a target")
-    if parts["role"] in components.LEADER_ROLES:
+    if role in components.LEADER_ROLES:
         _check_one_leader_per_set(selector, matching)
-    if parts["role"] == "*":
+    if role == "*":
         return matching
-    return _choose_at_random(matching, count=int(parts["count"] or 1), selector=selector, seed=seed)
+    return _choose_at_random(matching, count=int(parsed["count"] or 1), selector=selector, seed=seed)
 
 
 def selector_for(instance: Instance) -> str:
@@ -77,16 +80,16 @@ def why_invalid(selector: str) -> str:
     """Return why a selector matches nothing on any platform; empty if it may match."""
     if AND in selector and all(map(_BY_NAME.fullmatch, selector.split(AND))):
         return next(filter(None, map(why_invalid, selector.split(AND))), "")
-    if not (parts := PATTERN.fullmatch(selector) or _BY_NAME.fullmatch(selector)):
+    if not (parsed := PATTERN.fullmatch(selector) or _BY_NAME.fullmatch(selector)):
         examples = "like vault/leader, redis/master@2 or vault/=vault-0"
         return f"{selector!r} is not a selector; write component/role or component/=name, {examples}"
-    if not (server_class := components.SERVER_CLASSES.get(parts["component"])):
-        return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.SERVER_CLASSES)}"
-    roles = (*server_class.working, "any", "nearest", "*")
-    is_by_name = parts.re is _BY_NAME
+    if not (server_class := components.SERVER_CLASSES.get(parsed["component"])):
+        return f"{selector}: no component {parsed['component']!r}; there are {', '.join(components.SERVER_CLASSES)}"
+    roles = (*server_class.working, *_ANY_ROLE)
+    is_by_name = parsed.re is _BY_NAME
     # Servers that do not work may report `sealed` or `waiting`. Those can be selected, but are not suggested.
-    known = is_by_name or parts["role"] in (*roles, "sealed", "waiting")
-    return "" if known else f"{selector}: no role {parts['role']!r}; there are {', '.join(roles)}"
+    is_known_role = is_by_name or parsed["role"] in (*roles, "sealed", "waiting")
+    return "" if is_known_role else f"{selector}: no role {parsed['role']!r}; there are {', '.join(roles)}"
 
 
 def _resolve_names(target: Target, selector: str) -> list[Instance]:

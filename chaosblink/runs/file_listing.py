@@ -23,7 +23,7 @@ def experiments_table(file: Path, with_reasons: bool = True) -> str:
     and one line counts only the experiments for components that the file lacks.
     """
     parts = platform_file.read(file)
-    target = None if parts.in_cluster else HostsTarget.of(file, usable_entries(parts))
+    target = None if parts.in_cluster else HostsTarget.from_file(file, usable_entries(parts))
     offered = resolver.all_listed(parts, target, complain=lambda _: None)
     refused = offered.refusals
     described_components = (*parts, SERVERS_KEY)

@@ -181,7 +181,7 @@ def _target_in_pod(platform_name: str) -> FileTarget:
 @contextmanager
 def _locked_target(file: Path, parts: Parts, files: Mapping[str, bytes]) -> Iterator[HostsTarget]:
     """Hold the servers of a file. Their secrets leave the state folder afterwards, even if this process is killed."""
-    target = HostsTarget.of(file, parts)
+    target = HostsTarget.from_file(file, parts)
     with removing_secrets(target.state, *target.secret_folders), target.in_use(files):
         yield target
 

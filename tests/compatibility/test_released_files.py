@@ -55,7 +55,7 @@ def test_a_trend_opens_whole(released):
 def test_a_faults_journal_opens_whole(released):
     [file] = (released / "state/faults").iterdir()
     entry = journal.load(file)
-    assert entry.open
+    assert entry.is_open
     assert not dropped(json.loads(file.read_text()), entry)
 
 

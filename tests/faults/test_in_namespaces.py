@@ -71,7 +71,9 @@ def test_a_delay_slows_one_link_and_damages_nothing(pair):
 def in_a_pod(pair, fault, **arguments):
     """Let an agent's code inject a fault, and its guardian undo it because the run is silent."""
     pid = pair.lifetime(pair.victim).pid
-    cgroups = SimpleNamespace(of=lambda _: {pid: "box"}, any_process=lambda _: pid, is_main=lambda _: True)
+    cgroups = SimpleNamespace(
+        containers_by_pid=lambda _: {pid: "box"}, any_process=lambda _: pid, is_main=lambda _: True
+    )
     node = Node("worker", pair.state, cgroups, Partition(), pins=pair.state / "no-pins")
     pod = node.register(Pod(name=f"pod-{pid}", uid="uid", component="redis", namespace="shop"))
     entry = journal.plan(node, fault, arguments, "", [snapshot_victim(node, pod)], 60)

@@ -153,13 +153,13 @@ def test_a_process_belongs_to_the_innermost_pod(tmp_path: Any) -> None:
     (tmp_path / "7" / "cgroup").write_text(f"0::/kubepods/pod{outer}/{'a' * 64}/kubepods/pod{inner}/{'b' * 64}\n")
     process, cgroups = Process(7, 1, 0, 0.0, 0), Cgroups(tmp_path)
     assert cgroups.owners([process]) == [(process, inner, "b" * 64)]
-    assert cgroups.of(inner) == {7: "b" * 64}
+    assert cgroups.containers_by_pid(inner) == {7: "b" * 64}
 
 
 def test_an_empty_uid_is_refused(pods: Any) -> None:
     pods.add("postgresql-0")
     with pytest.raises(ValueError, match="not a pod UID"):
-        Cgroups(pods.proc).of("")
+        Cgroups(pods.proc).containers_by_pid("")
 
 
 @pytest.mark.parametrize("verb", ["stop", "exec"])
@@ -240,7 +240,7 @@ def test_a_fault_ends_when_the_run_is_lost(agent: Any, pods: Any, monkeypatch: p
     victims = _victims(agent, pods.add("postgresql-0"))
     agent.client().ask("pause", _body(victims, "pause", ttl=600))
     assert _states(_pids(victims)) == {psutil.STATUS_STOPPED}
-    monkeypatch.setattr(Guardian, "CONTACT_S", 1.0)
+    monkeypatch.setattr(Guardian, "SILENCE_LIMIT_S", 1.0)
     until(lambda: psutil.STATUS_STOPPED not in _states(_pids(victims)), 10, "the fault ended with its run")
     until(lambda: journal.open_faults(agent.node) == [], 30, "it is closed")
 

@@ -46,7 +46,7 @@ def test_the_hold_ends_when_the_run_is_lost(
     kill: AgentFault, kubelet: Kubelet, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     kill.inject(kill.victims("postgresql/*"))
-    monkeypatch.setattr(Guardian, "CONTACT_S", 0.0)
+    monkeypatch.setattr(Guardian, "SILENCE_LIMIT_S", 0.0)
     until(lambda: kubelet.restarted, 10, "the server runs again")
 
 

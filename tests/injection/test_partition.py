@@ -38,17 +38,17 @@ def test_a_partition_counts_dropped_packets_and_is_removed(pod: int) -> None:
     assert not _reaches(pod, THERE)
     assert _reaches(pod, HERE)  # itself
     assert (partition.dropped(pod) or 0) > before
-    partition.mend(pod)
+    partition.heal(pod)
     assert partition.dropped(pod) is None
     assert _reaches(pod, THERE)
-    partition.mend(pod)
+    partition.heal(pod)
 
 
 def test_the_kubelet_can_still_probe_an_isolated_pod(pod: int) -> None:
     partition = Partition(spared=lambda: [THERE, "fe80::1"])
     partition.cut(pod, inbound=True, outbound=True)
     assert _reaches(pod, THERE)
-    partition.mend(pod)
+    partition.heal(pod)
 
 
 def test_a_partition_can_be_one_way(pod: int) -> None:
@@ -56,7 +56,7 @@ def test_a_partition_can_be_one_way(pod: int) -> None:
     partition.cut(pod, inbound=False, outbound=True)
     assert not _reaches(pod, THERE)
     assert (partition.dropped(pod) or 0) > 0
-    partition.mend(pod)
+    partition.heal(pod)
 
 
 def test_the_runs_own_clients_are_spared_when_they_are_named(pod: int) -> None:
@@ -77,10 +77,10 @@ def test_a_node_is_cut_off_at_its_uplink_and_its_own_addresses_are_not(pod: int,
     assert not _reaches(pod, THERE)
     assert _reaches(pod, HERE)
     assert (uplink.dropped(pod) or 0) > before
-    uplink.mend(pod)
+    uplink.heal(pod)
     assert uplink.dropped(pod) is None
     assert _reaches(pod, THERE)
-    uplink.mend(pod)
+    uplink.heal(pod)
 
 
 def test_a_local_platform_tells_which_instances_answer(pod: int) -> None:

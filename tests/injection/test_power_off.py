@@ -58,7 +58,7 @@ def test_a_pod_stays_dead_and_silent_until_the_fault_ends(cluster, kubelet, ende
         if ended_by == "the run":
             fault.revert(effect)
         else:
-            monkeypatch.setattr(Guardian, "CONTACT_S", 0)
+            monkeypatch.setattr(Guardian, "SILENCE_LIMIT_S", 0)
         until(lambda: kubelet.restarted, 30, "the kubelet restarts it")
         assert not is_silent(link, 30)
     assert not fault.residue(effect.victims)

@@ -156,9 +156,9 @@ def test_a_fault_that_cannot_be_undone_stays_open_and_is_named(
 
 def test_an_entry_of_an_earlier_boot_has_expired(target: ProcessTarget, monkeypatch: pytest.MonkeyPatch) -> None:
     entry = journal.plan(target, "pause", {}, "identity/any", [], 600)
-    assert entry.left > 590
+    assert entry.seconds_left > 590
     monkeypatch.setattr(journal, "boot_id", lambda: "another")
-    assert entry.left == 0
+    assert entry.seconds_left == 0
     driver.rollback(target)
 
 

@@ -183,7 +183,7 @@ def test_the_guardian_removes_the_secrets_of_a_killed_run(file, fault):
     assert subprocess.call([sys.executable, "-c", KILLED, file, *fault]) == -signal.SIGKILL
     until(lambda: not holds(file.with_name("state"), SECRET), 60, "the secrets are gone", every=0.2)
     assert runs(file)
-    assert not journal.open_faults(HostsTarget.of(file, platform_file.read(file)))
+    assert not journal.open_faults(HostsTarget.from_file(file, platform_file.read(file)))
 
 
 def test_a_command_reaches_its_user_but_not_the_settings_that_a_round_records(tmp_path, monkeypatch):

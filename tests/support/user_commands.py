@@ -51,7 +51,7 @@ def written(folder, content):
 
 
 def in_use(file):
-    return HostsTarget.of(file, platform_file.read(file)).in_use({})
+    return HostsTarget.from_file(file, platform_file.read(file)).in_use({})
 
 
 def inject(target, fault, selector, ttl=120, **arguments):
@@ -147,7 +147,7 @@ def killed_in_a_fault(file, selector, is_active, action, more):
     method = [{"type": "action", "name": action, "provider": provider, "pauses": {"after": 300}}]
     own = file.with_name("cut.json")
     own.write_text(json.dumps({"title": action, "description": "For long.", "method": method}))
-    state, log = HostsTarget.of(file, platform_file.read(file)), file.with_name("killed.log")
+    state, log = HostsTarget.from_file(file, platform_file.read(file)), file.with_name("killed.log")
     with log.open("w") as output:
         words = [CHAOSBLINK, "run", "--platform", file, "--yes", own, "--rounds", "1"]
         run = psutil.Popen(words, stdout=output, stderr=subprocess.STDOUT)
@@ -172,7 +172,7 @@ def killed_in_a_fault(file, selector, is_active, action, more):
     until(lambda: not is_active(victim), TTL_S + 30, "the timer has ended the fault", every=0.5)
     until(lambda: not timer_of(victim).exists(), 90, "the timer has seen the server work", every=0.5)
     assert not is_active(victim)
-    assert journal.load(place).open, "nothing on the run's side has undone it"
+    assert journal.load(place).is_open, "nothing on the run's side has undone it"
     back = chaosblink("rollback", "--platform", file)
     assert back.returncode == 0, back.stderr
     assert "undone, nothing is left" in back.stdout

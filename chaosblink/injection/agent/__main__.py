@@ -38,7 +38,7 @@ async def run() -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
     verbs = PodVerbs(node, verify=permission.pod)  # the handlers of the requests
-    app = application(verbs, guardian, holds=permission.holds)
+    app = application(verbs, guardian, is_valid_token=permission.is_valid_token)
     tls = Path(os.environ.get("AGENT_TLS", "/etc/chaosblink/tls"))
     await serve(app, guardian, tls, os.environ.get("AGENT_ADDRESS", "0.0.0.0"), PORT, stop)
 

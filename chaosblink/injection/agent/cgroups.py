@@ -26,18 +26,18 @@ class Cgroups:
 
     def __init__(self, proc: Path = Path("/proc")) -> None:
         self._proc = proc
-        self._owners: dict[tuple[int, int], tuple[str, str]] = {}
+        self._owner_cache: dict[tuple[int, int], tuple[str, str]] = {}
         """A cache from a process's pid and start time to its pod's UID and its container's id."""
 
-    def of(self, uid: str) -> dict[int, str]:
+    def containers_by_pid(self, uid: str) -> dict[int, str]:
         """Return pid to container id of a pod's processes, without its sandbox's pause process."""
         return self.by_pod([uid])[uid]
 
     def by_pod(self, uids: list[str]) -> dict[str, dict[int, str]]:
         """Return, by pod UID, the container id of each pid. This takes one pass over the machine's processes."""
         by_uid: dict[str, dict[int, str]] = {uid: {} for uid in uids}
-        for uid, pid, text in self._members(uids):
-            if containers := CONTAINER_ID.findall(text):
+        for uid, pid, cgroups in self._processes_of_pods(uids):
+            if containers := CONTAINER_ID.findall(cgroups):
                 by_uid[uid][pid] = containers[-1]
         return {uid: self._without_sandbox(members) for uid, members in by_uid.items()}
 
@@ -46,34 +46,34 @@ class Cgroups:
 
         A process stays in its container, so its cgroups are read only once: a sample must not slow down the servers.
         """
-        cached = self._owners
-        self._owners = {}  # start afresh, so that processes that have ended are forgotten
+        cached = self._owner_cache
+        self._owner_cache = {}  # start afresh, so that processes that have ended are forgotten
         in_pods = []
         for process in processes:
             identity = (process.pid, process.started)
             if owner := cached.get(identity) or self._read_owner(process.pid):
-                self._owners[identity] = owner
+                self._owner_cache[identity] = owner
                 in_pods.append((process, *owner))
         return in_pods
 
     def _read_owner(self, pid: int) -> tuple[str, str] | None:
         """Return the pod's UID and the container's id of a process; None if it belongs to no pod."""
-        text = self._read(pid, "cgroup")
-        if not (matches := POD_AND_CONTAINER.findall(text)) or self._is_monitor(pid, text):
+        cgroups = self._read(pid, "cgroup")
+        if not (matches := POD_AND_CONTAINER.findall(cgroups)) or self._is_monitor(pid, cgroups):
             return None
         uid, container = matches[-1]  # the node itself may run in a pod
         return uid.replace("_", "-"), "" if self._is_pause(pid) else container
 
     def any_process(self, uid: str) -> int | None:
         """Return a process in the pod's network namespace, possibly its pause process; None if there is none."""
-        return next((pid for _, pid, _ in self._members([uid])), None)
+        return next((pid for _, pid, _ in self._processes_of_pods([uid])), None)
 
     def is_main(self, pid: int) -> bool:
         """Return whether a process is number 1 of its own pid namespace, as a container's main process is."""
         lines = self._read(pid, "status").splitlines()
         return any(line.startswith("NSpid:") and line.split()[-1] == "1" for line in lines)
 
-    def _members(self, uids: list[str]) -> Iterator[tuple[str, int, str]]:
+    def _processes_of_pods(self, uids: list[str]) -> Iterator[tuple[str, int, str]]:
         """Return UID, pid and cgroups of every process of the pods.
 
         ValueError for an invalid UID, because an empty one would match every process of the machine.
@@ -82,12 +82,12 @@ class Cgroups:
             if not POD_UID.fullmatch(uid):
                 raise ValueError(f"{uid!r} is not a pod UID")
         # systemd's cgroup driver writes underscores
-        spelled = {spelling: uid for uid in uids for spelling in (uid, uid.replace("-", "_"))}
+        uid_by_spelling = {spelling: uid for uid in uids for spelling in (uid, uid.replace("-", "_"))}
         for pid in self._pids():
-            text = self._read(pid, "cgroup")
-            match = next((uid for spelling, uid in spelled.items() if spelling in text), None)
-            if match and not self._is_monitor(pid, text):
-                yield match, pid, text
+            cgroups = self._read(pid, "cgroup")
+            owning_uid = next((uid for spelling, uid in uid_by_spelling.items() if spelling in cgroups), None)
+            if owning_uid and not self._is_monitor(pid, cgroups):
+                yield owning_uid, pid, cgroups
 
     def _pids(self) -> list[int]:
         return sorted(int(folder.name) for folder in self._proc.iterdir() if folder.name.isdigit())

@@ -40,7 +40,7 @@ class _InPods(LocalVerbs):
     def just_before(self) -> None:
         """Hold the victims before the kill, so that there is no moment in which the kubelet could restart them."""
         if self._fault.stays_down:
-            for _, instance in self._pairs:
+            for instance in self._instances:
                 self._target.stop(instance)
 
     def end_hold(self) -> None:
@@ -55,7 +55,7 @@ class _InPods(LocalVerbs):
     def _keep_down(self) -> None:
         """Wait until no process of the victims runs; `just_before` has already held them."""
         # One check is not enough, because a kubelet's probe may be entering the container just now.
-        for _, instance, evidence in self._tracked:
+        for _, instance, evidence in self._victims:
             until(partial(self._is_empty, instance), DEATH_TIMEOUT_S, f"no process of {instance.name} runs", every=0.01)
             evidence["held_down"] = True
 

@@ -24,14 +24,14 @@ class Hold:
         self._aside = folder.with_name(f".{folder.name}.held")  # where the logs are during the hold
 
     @property
-    def holds(self) -> bool:
+    def is_in_place(self) -> bool:
         """Whether the container cannot start."""
         return self._folder.is_file()
 
     @property
-    def left(self) -> bool:
+    def has_residue(self) -> bool:
         """Whether anything of the hold is left, even if it was interrupted halfway."""
-        return self.holds or self._aside.exists()
+        return self.is_in_place or self._aside.exists()
 
     def begin(self) -> None:
         """Keep the next container from starting; the present one runs on, and its log stays open."""
@@ -50,7 +50,7 @@ class Hold:
         """Put the logs back; no error if there is no hold, or the pod is gone."""
         try:
             with suppress(FileNotFoundError):
-                if self.holds:
+                if self.is_in_place:
                     self._folder.unlink()
                 self._put_back()
         except OSError as error:

@@ -1,11 +1,10 @@
 """Presents the pods on an agent's node as a platform, so that the faults for local processes work on them.
 
-An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. It
-finds a pod's processes by their cgroups.
+An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them. It registers each
+pod that it has verified. Faults see such a pod as an `Instance`, and `self.subject(instance)` returns its `Pod`.
 
-A subject is a pod (or a whole node) that the agent has verified and may break, and faults see it as an `Instance`. A
-pod's server is its main container, as opposed to its sidecars. A pin is the file with which the container runtime keeps
-a pod's network namespace alive. To hold a server is to keep the kubelet from restarting it.
+A pod's server is its main container, as opposed to its sidecars. A pin is the file with which the container runtime
+keeps a pod's network namespace alive. To hold a server is to keep the kubelet from restarting it.
 """
 
 from __future__ import annotations
@@ -52,32 +51,32 @@ class Node(Subjects[Pod]):
         """`api` is the cluster's API as pods reach it."""
         self._cgroups = cgroups
         self._partition = partition
-        self._api = api or {}
-        self._logs = logs
-        self._pins = pins
-        self._table = ProcessTable()
-        self._sampling = threading.Lock()
+        self._api_address = api or {}
+        self._log_folder = logs
+        self._pin_folder = pins
+        self._process_table = ProcessTable()
+        self._sampling_lock = threading.Lock()
         super().__init__(name, state, Pod)
 
     def register(self, subject: Pod) -> Instance:
         """Register a pod with the pin of its network: with CRI-O, a pod has no process between two containers."""
-        earlier = self._known.get(subject.name)
+        registered_before = self._known.get(subject.name)
         pin = subject.pin
-        if not pin and earlier and earlier.uid == subject.uid:
-            pin = earlier.pin
+        if not pin and registered_before and registered_before.uid == subject.uid:
+            pin = registered_before.pin
         if not self._is_pinned(pin):
-            pin = self._pin_of(subject)
+            pin = self._find_pin(subject)
         return super().register(replace(subject, pin=pin))
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the server container's first process."""
-        containers = self._server_processes(instance)
-        for pid in self._main_first(containers):
+        container_by_pid = self._server_processes(instance)
+        for pid in self._main_first(container_by_pid):
             try:
                 started = psutil.Process(pid).create_time()
             except psutil.NoSuchProcess:
                 continue
-            return Lifetime(pid, started, f"{self.subject(instance).uid}/{containers[pid]}")
+            return Lifetime(pid, started, f"{self.subject(instance).uid}/{container_by_pid[pid]}")
         return None
 
     def processes(self, instance: Instance) -> list[int]:
@@ -94,7 +93,7 @@ class Node(Subjects[Pod]):
     def rejoin(self, instance: Instance) -> None:
         """Undo `isolate`; no error when the pod, and its network with it, is gone."""
         if (network := self._network(instance)) is not None:
-            self._partition.mend(network)
+            self._partition.heal(network)
 
     def dropped(self, instance: Instance) -> int | None:
         """Return how many packets the pod's partition has dropped; None if it has no partition."""
@@ -109,13 +108,13 @@ class Node(Subjects[Pod]):
         """Return whether the pod is there, and does not use its node's network."""
         return (network := self._network(instance)) is not None and not is_own_network(network)
 
-    def spared(self) -> list[str]:
+    def health_check_addresses(self) -> list[str]:
         """Return the addresses from which the kubelet probes the pods."""
         return own_addresses()
 
     def answering_peers(self, instance: Instance) -> list[str]:
         """Return the peers that answer the pod, and the API if it does."""
-        return self._partition.reached(self._existing_network(instance), self.peers | self._api)
+        return self._partition.reached(self._existing_network(instance), self.peers | self._api_address)
 
     def stop(self, instance: Instance) -> None:
         """Keep the kubelet from restarting the server until `start`; this does not end the server."""
@@ -130,7 +129,7 @@ class Node(Subjects[Pod]):
 
     def is_held(self, instance: Instance) -> bool:
         """Return whether anything of `stop` is left."""
-        return bool(self.subject(instance).server) and self._hold(instance).left
+        return bool(self.subject(instance).server) and self._hold(instance).has_residue
 
     def removed(self, instance: Instance) -> bool:
         """Return whether the pod has left this node; between two containers, its network is still there."""
@@ -138,50 +137,57 @@ class Node(Subjects[Pod]):
 
     def usage(self, pods: list[Pod]) -> dict[str, tuple[float, int]]:
         """Return the CPU seconds and resident bytes of each pod's server processes, by the pod's name."""
-        with self._sampling:
-            in_pods = self._cgroups.owners(self._table.read().values())
-        answer = {}
+        with self._sampling_lock:
+            in_pods = self._cgroups.owners(self._process_table.read().values())
+        usage_by_pod = {}
         for pod in pods:
-            of_server = [
+            server_processes = [
                 process
                 for process, uid, container in in_pods
                 if uid == pod.uid and container not in ("", *pod.sidecars)
             ]
-            answer[pod.name] = (sum(process.cpu_s for process in of_server), sum(process.rss for process in of_server))
-        return answer
+            usage_by_pod[pod.name] = (
+                sum(process.cpu_s for process in server_processes),
+                sum(process.rss for process in server_processes),
+            )
+        return usage_by_pod
 
     def _server_processes(self, instance: Instance) -> dict[int, str]:
         """Return the container id of each pid of the server. During a restart, there may be two containers."""
         pod = self.subject(instance)
-        return {pid: container for pid, container in self._cgroups.of(pod.uid).items() if container not in pod.sidecars}
+        return {
+            pid: container
+            for pid, container in self._cgroups.containers_by_pid(pod.uid).items()
+            if container not in pod.sidecars
+        }
 
-    def _main_first(self, containers: dict[int, str]) -> list[int]:
+    def _main_first(self, container_by_pid: dict[int, str]) -> list[int]:
         """Sort the pids so that the main process of the newest container comes first.
 
         Having its parent outside the container does not make a process the main one: a kubelet's probe has that too.
         """
 
-        def key(pid: int) -> tuple[bool, bool, float, int]:
+        def rank(pid: int) -> tuple[bool, bool, float, int]:
             try:
                 process = psutil.Process(pid)
                 is_main = self._cgroups.is_main(pid)
-                has_parent_inside = process.ppid() in containers
+                has_parent_inside = process.ppid() in container_by_pid
                 return not is_main, has_parent_inside, -process.create_time(), pid
             except psutil.NoSuchProcess:
                 return True, True, 0.0, pid  # last
 
-        return sorted(containers, key=key)
+        return sorted(container_by_pid, key=rank)
 
     def _hold(self, instance: Instance) -> Hold:
         pod = self.subject(instance)
         if not pod.server:
             raise PlatformError(f"the container of {pod.name} that runs the server is not known")
-        return Hold(self._logs / f"{pod.namespace}_{pod.name}_{pod.uid}" / pod.server)
+        return Hold(self._log_folder / f"{pod.namespace}_{pod.name}_{pod.uid}" / pod.server)
 
     def _network(self, instance: Instance) -> NetworkNamespace | None:
         """Return the pod's network namespace, as its pin or as a pid inside it; None if the pod is gone."""
         pod = self.subject(instance)
-        return self._pins / pod.pin if self._is_pinned(pod.pin) else self._cgroups.any_process(pod.uid)
+        return self._pin_folder / pod.pin if self._is_pinned(pod.pin) else self._cgroups.any_process(pod.uid)
 
     def _existing_network(self, instance: Instance) -> NetworkNamespace:
         if (network := self._network(instance)) is None:
@@ -189,12 +195,14 @@ class Node(Subjects[Pod]):
         return network
 
     def _is_pinned(self, pin: str) -> bool:
-        return bool(pin) and (self._pins / pin).exists()
+        return bool(pin) and (self._pin_folder / pin).exists()
 
-    def _pin_of(self, pod: Pod) -> str:
+    def _find_pin(self, pod: Pod) -> str:
         """Return the name of the file that keeps the pod's own network namespace; empty if there is none."""
-        own = Path(f"/proc/{self._cgroups.any_process(pod.uid)}/ns/net")
+        pod_namespace = Path(f"/proc/{self._cgroups.any_process(pod.uid)}/ns/net")
         with suppress(OSError):  # the pod has no process, or the node has no pins
-            if not own.samefile("/proc/self/ns/net"):
-                return next((pin.name for pin in self._pins.iterdir() if pin.exists() and pin.samefile(own)), "")
+            if not pod_namespace.samefile("/proc/self/ns/net"):
+                return next(
+                    (pin.name for pin in self._pin_folder.iterdir() if pin.exists() and pin.samefile(pod_namespace)), ""
+                )
         return ""

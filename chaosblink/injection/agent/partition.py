@@ -40,13 +40,13 @@ def own_addresses() -> list[str]:
     For an agent, these are its node's. The kubelet probes its pods from there, even on an isolated node.
     """
     addresses = set()
-    for interface, entries in psutil.net_if_addrs().items():
+    for interface, interface_addresses in psutil.net_if_addrs().items():
         if interface in SERVICE_INTERFACES:
             continue
-        for entry in entries:
-            is_mac_address = entry.family.name == "AF_PACKET"
+        for each in interface_addresses:
+            is_mac_address = each.family.name == "AF_PACKET"
             if not is_mac_address:
-                addresses.add(entry.address.split("%")[0])  # without the zone of `fe80::1%eth0`
+                addresses.add(each.address.split("%")[0])  # without the zone of `fe80::1%eth0`
     return sorted(addresses)
 
 
@@ -54,6 +54,7 @@ class Partition:
     """Isolates pods of one node. PlatformError if nft fails."""
 
     def __init__(self, spared: Callable[[], list[str]] = own_addresses) -> None:
+        """`spared` returns the addresses that a partition never cuts off: by default, those of this node."""
         self._spared = spared
 
     def cut(
@@ -71,27 +72,27 @@ class Partition:
         """
         if not peers:
             return []
-        replace_table(network, [rules.notrack_table("knocks", MARK)], KNOCK_TABLE)
+        replace_table(network, [rules.notrack_table("knocks", MARK)], table=KNOCK_TABLE)
         try:
             knock = [sys.executable, "-I", "-S", str(KNOCK_PROGRAM), str(MARK), str(KNOCK_S)]
-            done = _run_inside(network, knock, json.dumps(peers))
+            result = _run_inside(network, knock, json.dumps(peers))
         finally:
             _remove_tables(network, KNOCK_TABLE)
-        if done.returncode:
-            raise PlatformError(f"no connection could be tried from the pod: {' '.join(done.stderr.split())[-300:]}")
-        return list(json.loads(done.stdout))
+        if result.returncode:
+            raise PlatformError(f"no connection could be tried from the pod: {' '.join(result.stderr.split())[-300:]}")
+        return list(json.loads(result.stdout))
 
-    def mend(self, network: NetworkNamespace) -> None:
+    def heal(self, network: NetworkNamespace) -> None:
         """Remove all rules; no error if there are none."""
         if not is_own_network(network):  # `replace_table` never adds rules there
             _remove_tables(network, TABLE, KNOCK_TABLE)
 
     def run(self, network: NetworkNamespace, commands: str) -> str:
         """Run shell commands in the pod's network and return their output."""
-        done = _run_inside(network, ["sh"], commands)
-        if done.returncode:
-            raise PlatformError(" ".join((done.stderr + done.stdout).split())[-300:])
-        return done.stdout.strip()
+        result = _run_inside(network, ["sh"], commands)
+        if result.returncode:
+            raise PlatformError(" ".join((result.stderr + result.stdout).split())[-300:])
+        return result.stdout.strip()
 
     def dropped(self, network: NetworkNamespace) -> int | None:
         """Return how many packets the rules have dropped; None if there is no partition."""
@@ -145,9 +146,9 @@ def _run_inside(network: NetworkNamespace, command: list[str], stdin: str) -> su
 
 
 def _nft(network: NetworkNamespace, arguments: list[str], script: str = "") -> str:
-    done = _run_inside(network, ["nft", *arguments], script)
-    if "list" in arguments and "No such file or directory" in done.stderr:
+    result = _run_inside(network, ["nft", *arguments], script)
+    if "list" in arguments and "No such file or directory" in result.stderr:
         raise _NoTable("there is no table")
-    if done.returncode:
-        raise PlatformError(f"nft refused: {' '.join(done.stderr.split())[:300]}")
-    return done.stdout
+    if result.returncode:
+        raise PlatformError(f"nft refused: {' '.join(result.stderr.split())[:300]}")
+    return result.stdout

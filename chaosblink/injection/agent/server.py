@@ -44,7 +44,7 @@ class RunsToken:
         self._digest = ""
         self._read_at = -ASK_AGAIN_S
 
-    def holds(self, token: str) -> bool:
+    def is_valid_token(self, token: str) -> bool:
         """Return whether this is the current run's token."""
         if not self._matches(token) or time.monotonic() - self._read_at >= ASK_AGAIN_S:
             self._read_digest()
@@ -66,11 +66,11 @@ class Permission(RunsToken):
         super().__init__(api)
         self._node = node
 
-    def pod(self, asked: dict[str, Any]) -> Pod:
+    def pod(self, reference: dict[str, Any]) -> Pod:
         """Return the verified pod: on this node, with that UID, in a labelled namespace; FaultError otherwise."""
-        namespace = str(asked["namespace"])
-        name = str(asked["name"])
-        uid = str(asked["uid"])
+        namespace = str(reference["namespace"])
+        name = str(reference["name"])
+        uid = str(reference["uid"])
         try:
             if self._api.namespace(namespace)["metadata"].get("labels", {}).get(CHAOS_LABEL) != ALLOWED:
                 raise FaultError(f"namespace {namespace} does not carry {CHAOS_LABEL}={ALLOWED}")
@@ -80,7 +80,7 @@ class Permission(RunsToken):
         if manifest["metadata"]["uid"] != uid or manifest["spec"].get("nodeName") != self._node:
             raise FaultError(f"{namespace}/{name} with UID {uid} is not on {self._node}")
         component = manifest["metadata"].get("labels", {}).get(COMPONENT_LABEL, "")
-        server_name = asked.get("container") or component  # the name of the container that faults may hit
+        server_name = reference.get("container") or component  # the name of the container that faults may hit
         status = manifest.get("status", {})
         containers = [each for key in CONTAINER_STATUS_KEYS for each in status.get(key) or []]
         sidecars = [
@@ -107,23 +107,23 @@ def server_tls_context(directory: Path) -> ssl.SSLContext:
     return context
 
 
-def application(verbs: Verbs, guardian: Guardian, holds: Callable[[str], bool]) -> web.Application:
+def application(verbs: Verbs, guardian: Guardian, is_valid_token: Callable[[str], bool]) -> web.Application:
     """Serve `POST /v1/<verb>` with JSON; times in an answer are of the node's monotonic clock.
 
-    `holds` says whether a token is that of the current run.
+    `is_valid_token` says whether a token is that of the current run.
     """
 
     async def answer(request: web.Request) -> web.Response:
         received = time.monotonic_ns()
         token = request.headers.get("Authorization", "").removeprefix("Bearer ")
-        if not await asyncio.to_thread(holds, token):
+        if not await asyncio.to_thread(is_valid_token, token):
             return _refused(401, "the token does not belong to the current run")
-        verb = verbs.known.get(request.match_info["verb"])
-        if verb is None:
-            return _refused(404, f"no verb {request.match_info['verb']!r}; there are {', '.join(verbs.known)}")
+        handler = verbs.handlers.get(request.match_info["verb"])
+        if handler is None:
+            return _refused(404, f"no verb {request.match_info['verb']!r}; there are {', '.join(verbs.handlers)}")
         guardian.note_heartbeat()  # every request shows that the run is alive
         try:
-            result = await asyncio.to_thread(verb, await request.json())
+            result = await asyncio.to_thread(handler, await request.json())
         except (KeyError, TypeError, ValueError) as error:
             return _refused(400, f"{type(error).__name__}: {error}")
         except (PlatformError, Timeout) as error:
@@ -154,7 +154,7 @@ async def serve(
         with suppress(TimeoutError):
             await asyncio.wait_for(stop.wait(), GUARD_EVERY_S)
     await runner.cleanup()
-    guardian.CONTACT_S = 0.0  # the run now counts as silent, so all its faults are due
+    guardian.SILENCE_LIMIT_S = 0.0  # the run now counts as silent, so all its faults are due
     await _guard(guardian)
 
 

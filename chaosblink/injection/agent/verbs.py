@@ -1,9 +1,8 @@
-"""The requests that an agent serves. Each of these verbs is a function from JSON to JSON.
+"""The requests that an agent serves. Each kind of request is a verb, and its handler is a function from JSON to JSON.
 
 An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. A
-subject is a pod or node that the agent has verified as a victim, and a victim's `place` is that subject as JSON. A life
-is one run of a server's main process. The agent writes each fault to its own journal, so that its guardian can undo the
-fault when it expires or the run goes silent.
+subject is a pod or node that the agent has verified as a victim, and a victim's `place` is that subject as JSON. The
+agent writes each fault to its own journal, so that it can undo the fault when it expires or the run goes silent.
 """
 
 from __future__ import annotations
@@ -67,7 +66,7 @@ class Verbs:
         self._arm = arm
         self._verified_subjects: dict[str, Subject] = {}
         self._lock = threading.RLock()  # one fault at a time, because two on one pod would undo each other
-        self.known: dict[str, Callable[[Body], Any]] = {
+        self.handlers: dict[str, Callable[[Body], Any]] = {
             "contact": lambda _: {},  # the run's heartbeat
             "lifetimes": self.lifetimes,
             "undo": self.undo,
@@ -76,10 +75,10 @@ class Verbs:
         }
 
     def lifetimes(self, body: Body) -> list[Body]:
-        """Return the current lives of the pods in `pods` as victims."""
+        """Return the pods in `pods` as victims, with their current processes."""
         victims = []
-        for asked in body["pods"]:
-            subject = self._verify(asked)
+        for reference in body["pods"]:
+            subject = self._verify(reference)
             self._verified_subjects[subject.uid] = subject
             victim = snapshot_victim(self._node, self._node.register(subject))
             victims.append({**asdict(victim), "place": asdict(subject)})
@@ -87,22 +86,22 @@ class Verbs:
 
     def undo(self, body: Body) -> list[str]:
         """Undo the open faults of this name on these victims; return one line each."""
-        wanted = _fault_identity(body["fault"], victims_of(body))
+        wanted_identity = _fault_identity(body["fault"], victims_of(body))
         done = []
         with self._lock:
             for entry_file in journal.open_faults(self._node):
                 entry = journal.load(entry_file)
-                if _fault_identity(entry.fault, entry.victims) == wanted:
+                if _fault_identity(entry.fault, entry.victims) == wanted_identity:
                     done.append(undo(self._node, entry_file))
             if not done and traits.of_fault(body["fault"]).disk == "full":
                 # The guardian has undone it already. If that restarted a server, the run must still learn of it.
-                return self._notes_of_last_undo(wanted)
+                return self._notes_of_last_undo(wanted_identity)
         return done
 
-    def _notes_of_last_undo(self, wanted: FaultIdentity) -> list[str]:
+    def _notes_of_last_undo(self, wanted_identity: FaultIdentity) -> list[str]:
         """Return what the undo of the latest such fault has noted in the journal, if anything."""
         entries = map(journal.load, journal.folder(self._node).glob("*.json"))
-        matching = [entry for entry in entries if _fault_identity(entry.fault, entry.victims) == wanted]
+        matching = [entry for entry in entries if _fault_identity(entry.fault, entry.victims) == wanted_identity]
         matching.sort(key=lambda entry: entry.expires)
         return [matching[-1].why] if matching and matching[-1].why else []
 
@@ -110,13 +109,13 @@ class Verbs:
         """Return the remains of a fault on the victims."""
         victims = victims_of(body)
         for victim in victims:
-            self._node.register(self._verified_once(victim.place))
+            self._node.register(self._verify_unless_known(victim.place))
         fault = driver.create_fault(self._node, body["fault"], body["arguments"])
         return fault.residue(victims)
 
     def inject(self, fault: str, body: Body) -> Body:
         """Verify the named victims and inject a fault into them."""
-        return self._carry_out(fault, body, [self._verified(victim) for victim in victims_of(body)])
+        return self._carry_out(fault, body, [self._verify_victim(victim) for victim in victims_of(body)])
 
     def _carry_out(self, fault: str, body: Body, victims: list[Victim]) -> Body:
         """Journal the fault and inject it; return the time of its first effect (`t0`) and the evidence (`proof`)."""
@@ -130,22 +129,22 @@ class Verbs:
             effect = inject_planned(self._node, entry, arm=self._arm)
         return {"t0": effect.t0, "proof": effect.proof}
 
-    def _verified(self, victim: Victim) -> Victim:
+    def _verify_victim(self, victim: Victim) -> Victim:
         """Return the victim with its verified place; FaultError if it is not allowed, or names another's processes."""
         instance = self._node.register(self._verify(victim.place))
         own_pids = self._node.processes(instance)
-        strangers = [
+        foreign_pids = [
             pid for pid, tick in victim.processes.items() if pid not in own_pids and processes.start_tick(pid) == tick
         ]
-        if strangers:
-            raise FaultError(f"processes {strangers} are not those of {victim.instance}")
+        if foreign_pids:
+            raise FaultError(f"processes {foreign_pids} are not those of {victim.instance}")
         return replace(victim, place=victim.place | asdict(self._node.subject(instance)))
 
-    def _verified_once(self, asked: Body) -> Subject:
+    def _verify_unless_known(self, reference: Body) -> Subject:
         """Return a subject, and verify it unless this agent has done so before."""
-        uid = str(asked["uid"])
+        uid = str(reference["uid"])
         if uid not in self._verified_subjects:
-            self._verified_subjects[uid] = self._verify(asked)
+            self._verified_subjects[uid] = self._verify(reference)
         return self._verified_subjects[uid]
 
 
@@ -155,7 +154,7 @@ def victims_of(body: Body) -> list[Victim]:
 
 
 def _fault_identity(fault: str, victims: list[Victim]) -> FaultIdentity:
-    """Return what identifies a fault in the journal: its name and the lives of its victims."""
+    """Return what identifies a fault in the journal: its name and the main processes of its victims."""
     return fault, sorted((victim.instance, victim.pid, victim.started) for victim in victims)
 
 
@@ -165,12 +164,12 @@ class PodVerbs(Verbs):
     def __init__(self, node: Node, verify: Verify) -> None:
         super().__init__(node, verify)
         self._pods = node
-        self.known["cpu"] = self.cpu
-        self.known["end-hold"] = self.end_hold
+        self.handlers["cpu"] = self.cpu
+        self.handlers["end-hold"] = self.end_hold
 
     def cpu(self, body: Body) -> dict[str, tuple[float, int]]:
         """Return the CPU seconds and resident bytes of the server in each of `pods`."""
-        return self._pods.usage([cast(Pod, self._verified_once(asked)) for asked in body["pods"]])
+        return self._pods.usage([cast(Pod, self._verify_unless_known(reference)) for reference in body["pods"]])
 
     def end_hold(self, body: Body) -> list[str]:
         """Let the kubelet restart victims that are held down; return those that it restarted in spite of that."""
@@ -180,7 +179,7 @@ class PodVerbs(Verbs):
                 # Read the current restart count. If the pod or the API is gone, the last known state must do.
                 with suppress(FaultError):
                     self._verified_subjects[victim.place["uid"]] = self._verify(victim.place)
-                instance = self._pods.register(cast(Pod, self._verified_once(victim.place)))
+                instance = self._pods.register(cast(Pod, self._verify_unless_known(victim.place)))
                 died_behind_partition = traits.of_fault(body.get("fault", "")).silent
                 if died_behind_partition:
                     self._pods.rejoin(instance)

@@ -1,11 +1,11 @@
 """The base class of faults on containers, machines and processes, which act through a shell on the victim's host.
 
 Before anything is broken, a timer is armed on that host. It undoes the fault after `ttl` seconds, even if the run dies
-or loses its connection. Commands such as `arm`, `aim` (find the server's processes), `undo` and `left` (print what
-remains of the fault) are shell functions from platforms/hosts/scripts.
+or loses its connection. These shell functions come from platforms/hosts/scripts: `arm` starts the timer, `aim` finds
+the server's processes, `undo` ends the fault, and `left` prints what remains of it.
 
-A victim is a server with its current main process (its life). Its `place` is stored in the journal of faults, and has
-the server's entry from the user's platform file. A fault's token is a random id that marks its files and rules.
+A victim's `place` is stored on disk. It has the server's keys from the user's platform file, and a random token that
+marks the fault's files and rules on the host.
 
 A fault is dated by this machine's clock alone: it happens between the sending of its command and the answer.
 """
@@ -63,7 +63,7 @@ class HostedFault:
     """
     builds_on = ""
     """`kill`, `stop`, `pause` or `isolate`, if the servers must allow that for this fault."""
-    _suffix = ""
+    _shared_suffix = ""
     """Replaces NAME in those functions' names, for faults that share a script."""
 
     def __init__(self, target: HostsTarget) -> None:
@@ -83,20 +83,20 @@ class HostedFault:
     @classmethod
     def _function_suffix(cls) -> str:
         """Return the ending of the names of the fault's shell functions."""
-        return cls._suffix or cls.name.replace("-", "_")
+        return cls._shared_suffix or cls.name.replace("-", "_")
 
     def variables(self) -> dict[str, object]:
         """Return the variables that the script needs, such as the fault's arguments."""
         return {}
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
-        """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
+        """Return the selected servers as victims, in order of name; PlatformError if one is down."""
         return [self.victim(instance) for instance in resolve(self._target, selector, seed)]
 
     def victim(self, instance: Instance) -> Victim:
-        """Return an instance's current life; FaultError if it is down."""
+        """Return a running server as a victim; FaultError if it is down."""
         server = self._target.server(instance)
-        if (life := server.lifetime()) is None:
+        if (lifetime := server.lifetime()) is None:
             raise FaultError(f"{instance.name} is already down, or the file does not find it: {server.describe()}")
         if why := self._target.cannot_hit(instance.name, self.builds_on or self.name) or self.refusal(server):
             raise FaultError(why)
@@ -106,7 +106,7 @@ class HostedFault:
             "entry": server.entry,
             "token": secrets.token_hex(4),
         }
-        return Victim(instance.name, life.pid, life.started, processes={}, place=place)
+        return Victim(instance.name, lifetime.pid, lifetime.started, processes={}, place=place)
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Arm every timer, then hit all victims at the same time."""
@@ -114,24 +114,24 @@ class HostedFault:
             shells = for_each_in_parallel(victims, lambda victim: self._open_armed_shell(victim, connections))
             shell_of = dict(zip((victim.instance for victim in victims), shells, strict=True))
             asked = time.monotonic_ns()
-            hits = for_each_in_parallel(victims, lambda victim: self._hit(victim, shell_of[victim.instance]))
-        t0 = min(hit.earliest for hit in hits)
+            effects = for_each_in_parallel(victims, lambda victim: self._inject_into(victim, shell_of[victim.instance]))
+        t0 = min(effect.earliest for effect in effects)
         proof = {
             "asked": asked,
             "signalled": t0,
-            "victims": [victim.life | hit.proof for victim, hit in zip(victims, hits, strict=True)],
-            "bracket": time_bracket(t0, max(hit.latest for hit in hits)),
+            "victims": [victim.life | effect.proof for victim, effect in zip(victims, effects, strict=True)],
+            "bracket": time_bracket(t0, max(effect.latest for effect in effects)),
             "agents": sorted({str(server_of_victim(victim).host) for victim in victims}),
         }
         return Effect(self.name, victims, t0, proof)
 
     def revert(self, effect: Effect) -> None:
         """Undo the fault now, and cancel the timers."""
-        for_each_in_parallel(effect.victims, self._undo)
+        for_each_in_parallel(effect.victims, self._undo_on)
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return a line for each trace of the fault that remains on the victims' hosts."""
-        outputs = for_each_in_parallel(victims, lambda victim: self._run(victim, "left"))
+        outputs = for_each_in_parallel(victims, lambda victim: self._run_function(victim, "left"))
         lines = []
         for victim, output in zip(victims, outputs, strict=True):
             lines += [f"{victim.instance}: {line}" for line in output.splitlines()]
@@ -141,13 +141,13 @@ class HostedFault:
         """Find the server's processes beforehand, so that the fault itself is quick and can be dated exactly."""
         shell.run("aim")
 
-    def _hit(self, victim: Victim, shell: Shell) -> VictimEffect:
+    def _inject_into(self, victim: Victim, shell: Shell) -> VictimEffect:
         return inject_by_script(self._target, victim, shell, self._function_suffix())
 
     def _open_armed_shell(self, victim: Victim, connections: ExitStack) -> Shell:
         """Return a new shell on the victim's host, in which the timer is armed and the fault is prepared."""
         server = server_of_victim(victim)
-        definitions = self._definitions(victim)
+        definitions = self._shell_code(victim)
         shell = connections.enter_context(server.connect())
         # The timer runs in a shell of its own, so it gets all function definitions as text.
         for_timer = shell_assignments(everything=server.functions() + definitions)
@@ -155,13 +155,13 @@ class HostedFault:
         self._prepare(victim, shell)
         return shell
 
-    def _undo(self, victim: Victim) -> None:
-        self._run(victim, "undo", UNDO_TIMEOUT_S)
+    def _undo_on(self, victim: Victim) -> None:
+        self._run_function(victim, "undo", UNDO_TIMEOUT_S)
 
-    def _run(self, victim: Victim, command: str, within: float = 60.0) -> str:
+    def _run_function(self, victim: Victim, command: str, within: float = 60.0) -> str:
         """Run one of the fault's shell functions. Its output is redacted, because it may quote a server's log."""
         shell = server_of_victim(victim).shell
-        output = shell.run(f"{self._definitions(victim)}{command} || echo {FAILURE_MARKER}", within)
+        output = shell.run(f"{self._shell_code(victim)}{command} || echo {FAILURE_MARKER}", within)
         lines = [
             server_output.redacted_tail(line, self._target) for line in output.removesuffix(FAILURE_MARKER).splitlines()
         ]
@@ -170,17 +170,17 @@ class HostedFault:
             raise CommandFailed(f"{shell.host}: {why}")
         return "\n".join(lines)
 
-    def _definitions(self, victim: Victim) -> str:
+    def _shell_code(self, victim: Victim) -> str:
         """Return the fault's shell text. The token tells this fault's files and rules from those of others."""
         identity = {"token": victim.place["token"], "fault": self._function_suffix()}
         return f"{shell_assignments(**self.variables() | identity)}{self.script}\n"
 
 
-def inject_by_script(target: HostsTarget, victim: Victim, shell: Shell, ending: str) -> VictimEffect:
-    """Call the shell function `inject_ENDING`, and wait until `proof_ENDING` prints evidence."""
-    sent = run_timed(shell, f"inject_{ending}").earliest
+def inject_by_script(target: HostsTarget, victim: Victim, shell: Shell, suffix: str) -> VictimEffect:
+    """Call the shell function `inject_SUFFIX`, and wait until `proof_SUFFIX` prints evidence."""
+    sent = run_timed(shell, f"inject_{suffix}").earliest
     awaited = f"it has an effect on {victim.instance}"
-    evidence = until(lambda: shell.run(f"proof_{ending} || :"), PROOF_TIMEOUT_S, awaited, every=0.1)
+    evidence = until(lambda: shell.run(f"proof_{suffix} || :"), PROOF_TIMEOUT_S, awaited, every=0.1)
     return VictimEffect(sent, time.monotonic_ns(), {"evidence": server_output.redacted_tail(evidence, target)})
 
 

@@ -44,19 +44,23 @@ TRIAL_S = 10
 class HostedNetwork:
     """The network of one victim. Its `place` has the shell variables with which that network is entered."""
 
-    def __init__(self, target: HostsTarget, victim: Victim, shell: Shell, definitions: str) -> None:
-        """`definitions` is the fault's shell text, which a shell in another network needs again."""
+    def __init__(self, target: HostsTarget, victim: Victim, shell: Shell, shell_code: str) -> None:
+        """`shell_code` is the fault's shell text, which a shell in another network needs again."""
         self._target = target
         self._shell = shell
-        self._definitions = definitions
+        self._shell_code = shell_code
         self.victim = victim
         self.evidence: dict[str, Any] = {}
         self._server = server_of_victim(victim)
         self._token = victim.place["token"]
-        self._network = victim.place.get("network", {})
+        self._network_variables = victim.place.get("network", {})
+        self._cuts_whole_machine = self._network_variables.get("cuts") == "machine"
+        self._cuts_only_processes = self._network_variables.get("cuts") == "processes"
+
+        # The `plan_` methods may change the rest.
         self._directions: list[rules.Direction] = []
         self._cuts_clients = True
-        self._needs_trial = self._network.get("cuts") == "machine"
+        self._needs_trial = self._cuts_whole_machine
         self._proof: PartitionProof | None = None
 
     @cached_property
@@ -70,30 +74,31 @@ class HostedNetwork:
         # `is_client` is None if the platform file leaves it open, and such servers may be clients too.
         may_spare_proxies = not clients and any(part.is_client is not False for part in self._target.parts.values())
         client_side = ClientSide(self._target, self.instance) if may_spare_proxies else None
-        cut = self._rules(client_side)
-        spared = cut.openings if isinstance(cut, rules.NetworkCut) else ()
-        group = f"{cut.server.mount}/{cut.server.path}" if isinstance(cut, rules.ProcessCut) else ""
-        self._proof = PartitionProof(self._target, self.victim.instance, clients, spared, group, client_side)
-        self._prepare_shell(cut.variables())
+        cut = self._plan_cut(client_side)
+        openings = cut.openings if isinstance(cut, rules.NetworkCut) else ()
+        victim_cgroup = f"{cut.server.mount}/{cut.server.path}" if isinstance(cut, rules.ProcessCut) else ""
+        self._proof = PartitionProof(self._target, self.victim.instance, clients, openings, victim_cgroup, client_side)
+        self._load_into_shell(cut.variables())
 
     def plan_fraction(self, directions: list[rules.Direction], percent: int = 100, queue: str = "") -> None:
         """Plan to drop `percent` of the packets, or to delay them in the tc class `queue`."""
         self._directions = directions
-        if queue:  # a delay drops nothing, so it cannot cut ssh
+        only_delays = bool(queue)
+        if only_delays:  # a delay drops nothing, so it cannot cut ssh
             self._needs_trial = False
-        cut = replace(self._rules(client_side=None), percent=percent, queue=queue)
+        cut = replace(self._plan_cut(client_side=None), percent=percent, queue=queue)
         spared_devices = []
         if isinstance(cut, rules.NetworkCut):
-            cut = replace(cut, outer=())  # ARP goes on, so the server keeps a floating address that it has
-            spared_devices = ["lo", *cut.inner]
-        self._prepare_shell(cut.variables() | {"spared_devices": " ".join(spared_devices)})
+            cut = replace(cut, outer_devices=())  # ARP goes on, so the server keeps a floating address that it has
+            spared_devices = ["lo", *cut.inner_devices]
+        self._load_into_shell(cut.variables() | {"spared_devices": " ".join(spared_devices)})
 
     def plan_connections(self, followers: Mapping[str, str]) -> None:
         """Plan to drop what the victim sends on its open connections to these servers."""
         peers = [server for _component, server in (self._target.servers[name] for name in followers)]
-        if not (connections := reach.connections_between(self._server, self._network, peers)):
+        if not (connections := reach.connections_between(self._server, self._network_variables, peers)):
             raise FaultError(f"{self.victim.instance} {NOT_CONNECTED}")
-        self._prepare_shell(rules.ConnectionCut(self._token, connections).variables())
+        self._load_into_shell(rules.ConnectionCut(self._token, connections).variables())
 
     def apply(self) -> Span:
         """Load the planned rules, and return the interval in which that happened."""
@@ -126,14 +131,14 @@ class HostedNetwork:
     def run(self, commands: str) -> str:
         return self._shell.run(commands)
 
-    def _prepare_shell(self, variables: dict[str, str]) -> None:
+    def _load_into_shell(self, variables: dict[str, str]) -> None:
         """Bring the shell into the victim's network, where `cut_off` then applies the rules."""
         if isinstance(self._server, Container):
             self._shell.enter("in_network")
-        self._shell.run(f'{self._definitions}{shell_assignments(**variables)}eval "$firewall"')
+        self._shell.run(f'{self._shell_code}{shell_assignments(**variables)}eval "$firewall"')
 
-    def _rules(self, client_side: ClientSide | None) -> rules.NetworkCut | rules.ProcessCut:
-        if self._network.get("cuts") == "processes":
+    def _plan_cut(self, client_side: ClientSide | None) -> rules.NetworkCut | rules.ProcessCut:
+        if self._cuts_only_processes:
             return self._process_cut(client_side)
         return self._network_cut(client_side)
 
@@ -146,29 +151,31 @@ class HostedNetwork:
             self._directions,
             clients=self._spared_client_addresses(),
             ports=sorted({port for each in on_same_node for port in (each.own_port, each.port) if each.port}),
-            outer=reach.arp_filterable_devices(self._server, self._network),  # the devices on which ARP stops too
+            outer_devices=reach.arp_filterable_devices(
+                self._server, self._network_variables
+            ),  # the devices on which ARP stops too
         )
         if client_side and client_side.addresses:
             ports = sorted({*cut.ports, *client_side.victim.listening()})
             openings = [rules.Opening("tcp", address, near=port) for address in client_side.addresses for port in ports]
             cut = replace(cut, for_proxies=openings)
-        if self._network.get("cuts") == "machine":
+        if self._cuts_whole_machine:
             return self._spare_lifelines(cut, on_same_node)
-        own_addresses = reach.view_of(instance, self._server, self._network).addresses
-        return replace(cut, announced=sorted(own_addresses))
+        own_addresses = reach.view_of(instance, self._server, self._network_variables).addresses
+        return replace(cut, arp_addresses=sorted(own_addresses))
 
     def _spare_lifelines(self, cut: rules.NetworkCut, on_machine: list[Instance]) -> rules.NetworkCut:
         """Return a machine's rules with exceptions for what it must not lose: our ssh login and its network disks."""
-        needed = lifelines.find_lifelines(self._shell)
+        must_stay_open = lifelines.find_lifelines(self._shell)
         used_by_clients = {each.address for each in on_machine} if cut.clients else set()
         return replace(
             cut,
             ssh_port=int(self._shell.run('echo "$connection"').split()[3]),  # the last word of SSH_CONNECTION
-            openings=needed.openings,
-            inner=needed.inner,
-            outer=[device for device in cut.outer if device not in needed.inner],
+            openings=must_stay_open.openings,
+            inner_devices=must_stay_open.inner_devices,
+            outer_devices=[device for device in cut.outer_devices if device not in must_stay_open.inner_devices],
             # The machine still answers ARP for these addresses.
-            announced=sorted({*needed.addresses, *filter(lifelines.is_address, used_by_clients)}),
+            arp_addresses=sorted({*must_stay_open.addresses, *filter(lifelines.is_address, used_by_clients)}),
         )
 
     def _process_cut(self, client_side: ClientSide | None) -> rules.ProcessCut:
@@ -177,15 +184,16 @@ class HostedNetwork:
         This puts the server's processes into a control group, and likewise those of each spared client on that machine.
         """
         shell = self._shell
-        run_is_here = self._network["id"] == own_network_id()
-        roots = self._client_processes(client_side, run_is_here) | {"server": "$(roots)"}  # the server comes last
-        paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in roots.items()]
-        pids_of_groups = [self._pids_in_group(path) for path in paths]
-        mount = shell.run("cgroups")
+        run_is_here = self._network_variables["id"] == own_network_id()
+        # the server comes last
+        root_pids_by_group = self._client_processes(client_side, run_is_here) | {"server": "$(roots)"}
+        cgroup_paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in root_pids_by_group.items()]
+        pids_of_groups = [self._pids_in_group(path) for path in cgroup_paths]
+        cgroup_mount = shell.run("cgroups")
         tcp_sockets = socket_table.parse_ss(shell.run("ss -Htanp 2>/dev/null"))
         groups = []
-        for path, group_pids in zip(paths, pids_of_groups, strict=True):
-            groups.append(rules.Cgroup(path, mount, [each for each in tcp_sockets if each.pids & group_pids]))
+        for path, group_pids in zip(cgroup_paths, pids_of_groups, strict=True):
+            groups.append(rules.Cgroup(path, cgroup_mount, [each for each in tcp_sockets if each.pids & group_pids]))
         *client_groups, server_group = groups
 
         run_addresses = [] if run_is_here else self._spared_client_addresses()
@@ -196,9 +204,9 @@ class HostedNetwork:
             self._token,
             self._directions,
             server=server_group,
-            friends=client_groups,
+            client_groups=client_groups,
             clients=run_addresses + proxy_addresses,
-            datagrams=[each for each in udp_sockets if each.pids & server_pids],
+            udp_sockets=[each for each in udp_sockets if each.pids & server_pids],
         )
 
     def _pids_in_group(self, path: str) -> set[int]:

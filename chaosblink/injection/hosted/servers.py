@@ -44,7 +44,10 @@ def is_killed_by_undo(fault: ServerFault, victim: Victim) -> bool:
 
 
 class HostedVerbs:
-    """One victim on its host. Each victim of a fault has its own object and its own thread."""
+    """One victim on its host. Each victim of a fault has its own object and its own thread.
+
+    `prepare` is called first, and then the fault's `hit`, which calls the other methods.
+    """
 
     def __init__(self, target: HostsTarget, fault: ServerFault, network: HostedNetwork, shell: Shell) -> None:
         self._target = target
@@ -53,7 +56,7 @@ class HostedVerbs:
         self._shell = shell
         self._victim = network.victim
         self._name = self._victim.instance
-        self._dies_last = is_killed_by_undo(fault, self._victim)
+        self._is_killed_by_undo = is_killed_by_undo(fault, self._victim)
         self.evidence = network.evidence
         self.networks = [network]
 
@@ -67,14 +70,14 @@ class HostedVerbs:
             self._shell.run("hold")
         self._fault.prepare(self)
         hits_processes = leaves - {Leftover.PARTITION, Leftover.RULES}
-        if hits_processes and not self._dies_last:
+        if hits_processes and not self._is_killed_by_undo:
             self._shell.run("aim")
         if Leftover.TRACED in leaves:
             self._plan_trace()
 
     def halt(self) -> None:
         """Freeze the server without waiting for the effect, as the first step of a power-off."""
-        if self._dies_last:
+        if self._is_killed_by_undo:
             # Our shell has entered the container's network, and cannot pause it. `_kill_behind_partition` does that.
             self.evidence["frozen_at"] = time.monotonic_ns()
         else:
@@ -89,14 +92,14 @@ class HostedVerbs:
 
     def kill(self) -> Span:
         """Kill the server, keep it down if the fault says so, and wait until it is gone."""
-        held = self._fault.stays_down
-        self.evidence["held_down"] = held
+        stays_down = self._fault.stays_down
+        self.evidence["held_down"] = stays_down
         if kills_behind_partition(self._fault):
             return self._kill_behind_partition()
         span = run_timed(self._shell, "kill_all")
-        if held:
+        if stays_down:
             self._shell.run("keep_down", SHUTDOWN_S)
-        _wait_until(self._shell, "is_down" if held else "has_died", f"{self._name} is gone")
+        _wait_until(self._shell, "is_down" if stays_down else "has_died", f"{self._name} is gone")
         self.evidence["gone_at"] = span.earliest
         return span
 
@@ -109,11 +112,11 @@ class HostedVerbs:
 
     def trace(self) -> Span:
         """Attach strace, and wait until it has failed or delayed one system call."""
-        hit = inject_by_script(self._target, self._victim, self._shell, ending=Leftover.TRACED.value)
-        self.evidence |= hit.proof
+        effect = inject_by_script(self._target, self._victim, self._shell, suffix=Leftover.TRACED.value)
+        self.evidence |= effect.proof
         if self._fills_disk():  # the plan's second line says how our imitation differs from a real full disk
             self.evidence["differs"] = self._shell.run('sed -n 2p "$(folder)/plan"')
-        return Span(hit.earliest, hit.latest)
+        return Span(effect.earliest, effect.latest)
 
     def check_clients(self) -> None:
         """Let the fault check its effect on the run's clients, and show the user any remark that it has."""
@@ -124,13 +127,13 @@ class HostedVerbs:
     def _kill_behind_partition(self) -> Span:
         """Prove the partition while the frozen server's ports are still open, and only then kill the server."""
         asked = time.monotonic_ns()
-        on_host = self._shell
-        if self._dies_last:
-            on_host = server_of_victim(self._victim).shell
-            on_host.run("freeze")
-        _wait_until(on_host, "is_frozen", f"{self._name} stands still")
+        shell_on_host = self._shell
+        if self._is_killed_by_undo:
+            shell_on_host = server_of_victim(self._victim).shell
+            shell_on_host.run("freeze")
+        _wait_until(shell_on_host, "is_frozen", f"{self._name} stands still")
         self._network.prove_partition()
-        if not self._dies_last:
+        if not self._is_killed_by_undo:
             self._shell.run("kill_all; keep_down", SHUTDOWN_S)
             _wait_until(self._shell, "is_down", f"{self._name} is gone")
             self.evidence["gone_at"] = time.monotonic_ns()

@@ -5,9 +5,9 @@ fault's `leaves`, the states that it leaves behind. For each state, platforms/ho
 that removes it, and `left_STATE` that prints what remains. The script's `undo_everything` and `left_everything` call
 those.
 
-The wrapper overrides the hooks of `HostedFault`, whose `_run` calls a shell function on a victim's host. A victim's
-`place` is stored in the journal of faults, and has everything that the undo needs. `builds_on` names the basic faults,
-such as `kill` or `isolate`, that a server must allow for this one.
+The wrapper overrides the hooks of `HostedFault`, whose `_run_function` calls a shell function on a victim's host. A
+victim's `place` is stored in the journal of faults, and has everything that the undo needs. `builds_on` names the basic
+faults, such as `kill` or `isolate`, that a server must allow for this one.
 """
 
 from __future__ import annotations
@@ -59,13 +59,13 @@ class _Wrapper(HostedFault):
     """Runs the `hit` of a `ServerFault` once for each victim, with an `HostedVerbs` that acts on that victim's host."""
 
     fault_class: type[ServerFault]
-    _suffix = "everything"
+    _shared_suffix = "everything"
 
     def __init__(self, target: HostsTarget, *values: Any, **arguments: Any) -> None:
         super().__init__(target)
         self._fault = self.fault_class(target, *values, **arguments)
         self._leaves = set(self.fault_class.leaves)
-        self._servers: dict[str, HostedVerbs] = {}
+        self._verbs_by_victim: dict[str, HostedVerbs] = {}
 
     @classmethod
     def refusal(cls, server: HostedServer) -> str:
@@ -98,65 +98,72 @@ class _Wrapper(HostedFault):
         effect = super().inject(victims)
         restarts_at_once = Leftover.DEAD in self._leaves and not self._fault.stays_down
         if restarts_at_once:  # the server may have no supervisor, so the undo starts it
-            for_each_in_parallel(victims, self._undo)
-        cut = {"cut": effect.t0} if Leftover.PARTITION in self._leaves else {}
-        return replace(effect, proof=effect.proof | self._fault.settings | cut)
+            for_each_in_parallel(victims, self._undo_on)
+        partition_time = {"cut": effect.t0} if Leftover.PARTITION in self._leaves else {}
+        return replace(effect, proof=effect.proof | self._fault.settings | partition_time)
 
     def revert(self, effect: Effect) -> None:
         """Undo the fault now, and cancel the timers; FaultError also if a victim ran while it was held down."""
         if Leftover.TRACED in self._leaves:
             self.restore(effect)
             return
-        if kills_behind_partition(self._fault):
-            remedy = "keep supervisors from restarting it, as with a `stop` command, and firewalls from reloading"
-            escape_test = "was_interrupted"
-            complaint = f"did not stay off and silent; {remedy}"
-        else:
-            remedy = "if a supervisor restarts it, give the entry a `stop` command that prevents that"
-            escape_test = "has_escaped"
-            complaint = f"restarted although it should stay down; {remedy}"
-        took_effect = bool(effect.t0)
-        held = effect.victims if self._fault.stays_down and took_effect else []
-        escaped = [victim.instance for victim in held if self._run(victim, f"if {escape_test}; then echo yes; fi")]
+        complaint = self._complaint_about_escapes(effect)
         super().revert(effect)
-        if escaped:
-            raise FaultError(f"{self.name}: {', '.join(escaped)} {complaint}")
+        if complaint is not None:
+            raise FaultError(complaint)
+
+    def _complaint_about_escapes(self, effect: Effect) -> str | None:
+        """Return the error message if a victim has not stayed down as it should; otherwise None."""
+        took_effect = bool(effect.t0)
+        if not (self._fault.stays_down and took_effect):
+            return None
+        if kills_behind_partition(self._fault):
+            shell_test = "was_interrupted"
+            problem = "did not stay off and silent"
+            remedy = "keep supervisors from restarting it, as with a `stop` command, and firewalls from reloading"
+        else:
+            shell_test = "has_escaped"
+            problem = "restarted although it should stay down"
+            remedy = "if a supervisor restarts it, give the entry a `stop` command that prevents that"
+        command = f"if {shell_test}; then echo yes; fi"
+        escaped = [victim.instance for victim in effect.victims if self._run_function(victim, command)]
+        return f"{self.name}: {', '.join(escaped)} {problem}; {remedy}" if escaped else None
 
     def holds(self, victim: Victim) -> bool:
         """Return whether anything of the fault is in place. Unlike `residue`, this ignores the armed timer."""
-        return bool(self._run(victim, "left_everything"))
+        return bool(self._run_function(victim, "left_everything"))
 
     def restore(self, effect: Effect) -> storage.Restored:
         """End a fault of the disk, and wait until the servers work. The script starts one that is down or stuck."""
-        for_each_in_parallel(effect.victims, lambda victim: self._run(victim, "end_disk"))
+        for_each_in_parallel(effect.victims, lambda victim: self._run_function(victim, "end_disk"))
         ended = time.monotonic_ns()
         notes_by_victim = for_each_in_parallel(effect.victims, self._restore_one)
         return storage.Restored(at=ended, notes=[note for notes in notes_by_victim for note in notes])
 
     def _prepare(self, victim: Victim, shell: Shell) -> None:
-        network = HostedNetwork(self._target, victim, shell, self._definitions(victim))
-        servers = HostedVerbs(self._target, self._fault, network, shell)
-        self._servers[victim.instance] = servers
-        servers.prepare()
+        network = HostedNetwork(self._target, victim, shell, self._shell_code(victim))
+        verbs = HostedVerbs(self._target, self._fault, network, shell)
+        self._verbs_by_victim[victim.instance] = verbs
+        verbs.prepare()
 
-    def _hit(self, victim: Victim, shell: Shell) -> VictimEffect:  # noqa: ARG002
-        servers = self._servers[victim.instance]
-        span = self._fault.hit(servers)
-        return VictimEffect(span.earliest, span.latest, proof=servers.evidence)
+    def _inject_into(self, victim: Victim, shell: Shell) -> VictimEffect:  # noqa: ARG002
+        verbs = self._verbs_by_victim[victim.instance]
+        span = self._fault.hit(verbs)
+        return VictimEffect(span.earliest, span.latest, proof=verbs.evidence)
 
-    def _undo(self, victim: Victim) -> None:
+    def _undo_on(self, victim: Victim) -> None:
         """Undo the fault on one victim. If that restarts it, find its new address and run the user's `after_start`."""
         if not self._leaves & _DOWN_STATES:
-            super()._undo(victim)
+            super()._undo_on(victim)
             return
         with after_start.running_after_restart(self._target, victim):
-            super()._undo(victim)
+            super()._undo_on(victim)
             self._target.relocate(victim.instance)
 
     def _restore_one(self, victim: Victim) -> list[str]:
         """Undo a disk fault on one victim, and return what the user should know about its recovery."""
         try:
-            self._run(victim, "undo", 2 * UNDO_TIMEOUT_S)
+            self._run_function(victim, "undo", 2 * UNDO_TIMEOUT_S)
         except CommandFailed as error:
             after_start.tell_user(f"{victim.instance} did not come back: {error}")
             raise
@@ -164,7 +171,7 @@ class _Wrapper(HostedFault):
         has_survived = life and life.pid == victim.pid
         with nullcontext() if has_survived else after_start.running_after_restart(self._target, victim):
             self._target.relocate(victim.instance)
-        return storage.recovery_notes(victim.instance, self._run(victim, "collect_states").split())
+        return storage.recovery_notes(victim.instance, self._run_function(victim, "collect_states").split())
 
     def _check_restart(self, instance: Instance) -> None:
         """Raise FaultError if a restart would end a partition that is open on this server."""
@@ -173,9 +180,9 @@ class _Wrapper(HostedFault):
         if instance.name in cut_off and (why := self._target.why_restart_ends_partition()):
             raise FaultError(f"{instance.name} is cut off, and {why}")
 
-    def _definitions(self, victim: Victim) -> str:
+    def _shell_code(self, victim: Victim) -> str:
         """Return the fault's whole shell text, which the timer gets too."""
-        text = super()._definitions(victim)
+        text = super()._shell_code(victim)
         text += f"{shell_assignments(**self._fault.variables(victim))}{self._fault.script}\n"
         if self._leaves & _NETWORK_STATES:
             text += shell_assignments(**victim.place["network"])

@@ -40,17 +40,17 @@ def build() -> Schema:
 
     The checking schema depends on where a file's servers run, so an entry may fit that of any place.
     """
-    kinds = components.platform_file_kinds()
+    component_names = components.platform_file_kinds()
     stores = plugins.installed("stores")
-    keys_by_place = {place: _checked_keys(kinds, place) for place in PLACES}
+    keys_by_place = {place: _checked_keys(component_names, place) for place in PLACES}
     for_endpoints = keys_by_place.pop(MANAGED_ENDPOINT)
 
     entries: Schema = {}
-    for kind in kinds:
-        choices = [keys[kind] for keys in keys_by_place.values()]
-        if kind in stores:  # only a store may be a managed service
-            choices.append(for_endpoints[kind])
-        entries[kind] = {"anyOf": choices}
+    for component in component_names:
+        choices = [keys[component] for keys in keys_by_place.values()]
+        if component in stores:  # only a store may be a managed service
+            choices.append(for_endpoints[component])
+        entries[component] = {"anyOf": choices}
     further_server = {"anyOf": [keys[SERVERS_KEY]["properties"]["any"] for keys in keys_by_place.values()]}
     entries[SERVERS_KEY] = {"type": "object", "additionalProperties": further_server}
 
@@ -63,58 +63,58 @@ def build() -> Schema:
     }
 
 
-def _checked_keys(kinds: Iterable[str], place: str) -> dict[str, Schema]:
+def _checked_keys(component_names: Iterable[str], place: str) -> dict[str, Schema]:
     """Return the checking schemas of a sample file's top-level keys.
 
     The sample has every kind of server in one place, and under `servers` one further entry with the name `any`.
     """
-    sample: dict[str, Any] = {kind: {place: []} for kind in kinds}
+    sample: dict[str, Any] = {component: {place: []} for component in component_names}
     sample[SERVERS_KEY] = {"any": {place: []}}
     return dict(platform_file.schema(sample)["properties"])
 
 
 def _for_editors(key: str, checked: Schema) -> Schema:
     """Return a schema that accepts every way of writing a key's value."""
-    node = dict(checked)
-    if "properties" in node:
-        node["properties"] = {name: _for_editors(name, inner) for name, inner in node["properties"].items()}
-    if "anyOf" in node:
-        node["anyOf"] = [_for_editors("", inner) for inner in node["anyOf"]]
-    for word in ("items", "propertyNames", "additionalProperties"):
-        if isinstance(node.get(word), dict):
-            node[word] = _for_editors("", node[word])
-    if "pattern" in node:
-        node["pattern"] = node["pattern"].replace(r"(?a)\A", "^").replace(r"\Z", "$")
-    takes = node.pop("description", "")
-    hint = {"description": f"Takes {takes}."} if takes else {}
-    forms = _written_forms(key, node)
+    schema = dict(checked)
+    if "properties" in schema:
+        schema["properties"] = {name: _for_editors(name, inner) for name, inner in schema["properties"].items()}
+    if "anyOf" in schema:
+        schema["anyOf"] = [_for_editors("", inner) for inner in schema["anyOf"]]
+    for keyword in ("items", "propertyNames", "additionalProperties"):
+        if isinstance(schema.get(keyword), dict):
+            schema[keyword] = _for_editors("", schema[keyword])
+    if "pattern" in schema:
+        schema["pattern"] = schema["pattern"].replace(r"(?a)\A", "^").replace(r"\Z", "$")
+    description = schema.pop("description", "")
+    hint = {"description": f"Takes {description}."} if description else {}
+    forms = _written_forms(key, schema)
     return hint | (forms[0] if len(forms) == 1 else {"anyOf": forms})
 
 
-def _written_forms(key: str, node: Schema) -> list[Schema]:
-    """Return a schema for each way of writing a value that `platform_file.read` would normalise to fit `node`."""
-    json_type = node.get("type", "")
-    pattern = node.get("pattern", "")
+def _written_forms(key: str, schema: Schema) -> list[Schema]:
+    """Return a schema for each way of writing a value that `platform_file.read` would normalise to fit `schema`."""
+    json_type = schema.get("type", "")
+    pattern = schema.get("pattern", "")
     if key in _DURATIONS:
         return [_DURATION]
     if key in ("service", MANAGED_ENDPOINT, LIBRARIES_SETTING):
-        with_commas = node | {"pattern": pattern.replace("(,", "(, *")}  # spaces may follow each comma
-        as_array = {"type": "array", "items": node}
+        with_commas = schema | {"pattern": pattern.replace("(,", "(, *")}  # spaces may follow each comma
+        as_array = {"type": "array", "items": schema}
         return [with_commas, as_array] if key == LIBRARIES_SETTING else [with_commas, as_array, _URL]
     if key == READ_BACK_KEY:  # a whole request, or only its URL
-        return [node, node["properties"]["url"]]
+        return [schema, schema["properties"]["url"]]
     if key == "body":
-        return [node, {"type": ["object", "array", "number", "boolean"]}]
+        return [schema, {"type": ["object", "array", "number", "boolean"]}]
     if _LIST_OF_WORDS.fullmatch(pattern):  # it becomes an enum, whose words an editor can offer
         words = pattern.removeprefix("^(").removesuffix(")$").split("|")
         is_switch = "yes" in words
         return [*_SWITCH, {"enum": words}] if is_switch else [{"enum": words}]
     if "boolean" in json_type:
-        return [node, *_SWITCH]
+        return [schema, *_SWITCH]
     if "integer" in json_type and not pattern:
-        return [node, {"type": "string", "pattern": "^[0-9]+$"}]
+        return [schema, {"type": "string", "pattern": "^[0-9]+$"}]
     if json_type == "string":  # YAML takes some texts for numbers or switches, unless they have quotes
         samples = {"number": "1", "boolean": "true"}
         unquoted = [other_type for other_type, sample in samples.items() if re.search(pattern, sample)]
-        return [node | {"type": [json_type, *unquoted]}]
-    return [node]
+        return [schema | {"type": [json_type, *unquoted]}]
+    return [schema]

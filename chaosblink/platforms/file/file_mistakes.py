@@ -1,11 +1,11 @@
 """Finds the mistakes in a platform file that its JSON Schema misses or would explain badly.
 
-A platform file is the YAML in which the user describes their servers. It has one entry for each kind of server, which
-becomes a `Part`. The entry's *place* says where they run: in a cluster, in containers, on machines, as local processes,
-or behind a managed endpoint. Each function yields one line for each mistake, and the user sees the first.
+A platform file is the YAML in which the user describes their servers. It has one entry for each component, such as
+`redis`, which becomes a `Part`. `part.written` is the entry as the user wrote it, `part.product` is what the product
+declares about such entries, and `part.place` says where the servers run: in a cluster, in containers, on machines, as
+local processes, or behind a managed endpoint. A store is a component that keeps data.
 
-A store is a kind of server that keeps data. `part.written` is an entry as the user wrote it, and `part.product` is what
-its product declares about such entries. The file's `paths` are HTTP requests to the user's own application.
+Each function yields one line for each mistake, and the user sees the first.
 """
 
 from __future__ import annotations
@@ -44,19 +44,20 @@ def unknown_components(content: dict[str, Any]) -> Iterator[str]:
             continue
         describes_servers = {*PLACES, "selector"} & content[name].keys()
         if describes_servers:
-            step = "install the package of that store beside chaosblink, as with `uv tool install --with`"
-            yield f"there is no {name}, only {', '.join(components.platform_file_kinds())}; {step} (docs/extending.md)"
+            remedy = "install the package of that store beside chaosblink, as with `uv tool install --with`"
+            choices = ", ".join(components.platform_file_kinds())
+            yield f"there is no {name}, only {choices}; {remedy} (docs/extending.md)"
 
 
 def misplaced_collections(content: dict[str, Any]) -> Iterator[str]:
     """Yield a line for each list or mapping where text belongs, without quoting a possible secret."""
-    for kind in (name for name in content if name not in NON_SERVER_KEYS):
-        for key, value in content[kind].items():
+    for component in (name for name in content if name not in NON_SERVER_KEYS):
+        for key, value in content[component].items():
             if key == ACCOUNT and not has_only_secret_sources(value):  # the schema's message would show a password
                 sources = SECRET_SOURCE_SCHEMA["description"]
-                yield f"{kind}.{ACCOUNT}: each value takes {sources}, as in {{password: env:PGPASSWORD}}"
+                yield f"{component}.{ACCOUNT}: each value takes {sources}, as in {{password: env:PGPASSWORD}}"
             if isinstance(value, dict | list) and key not in ("keys", ACCOUNT, "pid_file", "port", *PLACES):
-                yield f"{kind}.{key}: it takes one line of text, no list or mapping"
+                yield f"{component}.{key}: it takes one line of text, no list or mapping"
 
 
 def has_only_secret_sources(account: Any) -> bool:
@@ -88,41 +89,41 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
 
 def _contradictions_in_entry(part: Part, parts: Parts, only_read: bool) -> Iterator[str]:
     """Yield the contradictions within one entry."""
-    kind = part.component
-    if part.place == MANAGED_ENDPOINT and kind not in plugins.installed("stores"):
-        yield f"{kind}.{MANAGED_ENDPOINT}: only a store can be tested through an endpoint"
+    component = part.component
+    if part.place == MANAGED_ENDPOINT and component not in plugins.installed("stores"):
+        yield f"{component}.{MANAGED_ENDPOINT}: only a store can be tested through an endpoint"
     if part.place in (MACHINES, PROCESSES) and not only_read:
         yield from _missing_commands(part)
     lists_several_hosts = "," in part.service
     if lists_several_hosts and not part.product.has_data:
-        yield f"{kind}.service: only a store takes a list; name one host"
+        yield f"{component}.service: only a store takes a list; name one host"
     if lists_several_hosts and part.place == MANAGED_ENDPOINT and not part.product.endpoint_may_be_a_list:
-        yield f"{kind}.{MANAGED_ENDPOINT}: name one host, the one for writes"
-    for stranger in sorted(ports_by_server(part.written).keys() - part.servers.keys()):
-        yield f"{kind}.port: {stranger} is not one of its {part.place}"
+        yield f"{component}.{MANAGED_ENDPOINT}: name one host, the one for writes"
+    for unknown_server in sorted(ports_by_server(part.written).keys() - part.servers.keys()):
+        yield f"{component}.port: {unknown_server} is not one of its {part.place}"
     addresses = [] if part.place == CLUSTER else [*part.service.split(","), *part.servers.values()]
     for address in addresses:
         if address and int(address.rpartition(":")[2]) > 65535:
-            yield f"{kind}: {address}: a port is at most 65535"
+            yield f"{component}: {address}: a port is at most 65535"
     if part.hand_over == "SIGUSR1" and part.place != CLUSTER:
-        yield f"{kind}.hand_over: outside a cluster it takes a command, not a signal"
+        yield f"{component}.hand_over: outside a cluster it takes a command, not a signal"
     from_container = any(each.startswith("container:") for each in part.written.get(ACCOUNT, {}).values())
     if from_container and part.place != CONTAINERS:
-        yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
+        yield f"{component}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
     has_key_without_secret = any(not secret for secret, _key in part.sources.values())
     if has_key_without_secret:
-        yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
+        yield f"{component}.keys: name the Secret in {component}.secret, or write SECRET/KEY"
     if AFTER_START_INPUT in part.keys and AFTER_START not in part.written:
-        yield f"{kind}.keys.{AFTER_START_INPUT}: add the command that reads it, as {kind}.{AFTER_START}"
+        yield f"{component}.keys.{AFTER_START_INPUT}: add the command that reads it, as {component}.{AFTER_START}"
     for key in ("hand_over", "start", "stop", AFTER_START, FAILOVER):
         try:
             shlex.split(part.written.get(key, ""))
         except ValueError:
-            yield f"{kind}.{key}: close its quotes"
-    yield from (f"{kind}.{line}" for line in part.product.contradictions(part.written))
+            yield f"{component}.{key}: close its quotes"
+    yield from (f"{component}.{line}" for line in part.product.contradictions(part.written))
     yield from _unknown_libraries(part)
-    if (owner := part.product.account_of) and owner not in parts:
-        yield f"{kind}: it uses the account of {owner}, so describe that too"
+    if (account_owner := part.product.account_of) and account_owner not in parts:
+        yield f"{component}: it uses the account of {account_owner}, so describe that too"
 
 
 def _mistakes_in_plugin_keys(parts: Parts) -> Iterator[str]:
@@ -140,11 +141,13 @@ def _unknown_libraries(part: Part) -> Iterator[str]:
         components.store_class(part.component).stock_clients if part.component in plugins.installed("stores") else ()
     )
     # A stock client is a test client with a library's default settings. Its name is the library's, up to a `+`.
-    known = dict.fromkeys(client.partition("+")[0] for client in clients)
+    known_libraries = dict.fromkeys(client.partition("+")[0] for client in clients)
     for name in named.split(","):
-        if name not in map(str.lower, known):
-            step = f"choose from [{', '.join(known)}], or write [] and test your application through `{PATHS}`"
-            yield f"{part.component}.{LIBRARIES_SETTING}: no stock client uses {name}; {step}"
+        if name not in map(str.lower, known_libraries):
+            remedy = (
+                f"choose from [{', '.join(known_libraries)}], or write [] and test your application through `{PATHS}`"
+            )
+            yield f"{part.component}.{LIBRARIES_SETTING}: no stock client uses {name}; {remedy}"
 
 
 def _missing_commands(part: Part) -> Iterator[str]:

@@ -1,8 +1,8 @@
 """The entries of a platform file after it has been read and checked.
 
-A platform file is the YAML in which the user describes their servers. A `Part` is its entry for one kind of server, and
-`Parts` is the whole file. `Part.for_clients` turns an entry into the `Service` with which our clients connect. An
-account is the user name, password and certificates that they need for that.
+A platform file is the YAML in which the user describes their servers. A `Part` is its entry for one component, such as
+`redis`, and `Parts` is the whole file. `Part.for_clients` turns an entry into the `Service` with which our clients
+connect. An account is the user name, password and certificates that they need for that.
 """
 
 from __future__ import annotations
@@ -77,8 +77,8 @@ class Part:
         `entrance` is the address and port to connect to, and `host` is the name that applications use for it.
         """
         settings, secrets = self.product.for_clients(values, host)
-        passed = ("hand_over", AFTER_START, MANAGED_ENDPOINT, LIBRARIES_SETTING, *SERVICE_GUARANTEES)
-        settings |= {key: self.written[key] for key in passed if key in self.written}
+        keys_for_clients = ("hand_over", AFTER_START, MANAGED_ENDPOINT, LIBRARIES_SETTING, *SERVICE_GUARANTEES)
+        settings |= {key: self.written[key] for key in keys_for_clients if key in self.written}
         if "," in self.service:  # applications get a list of hosts
             settings |= {HOST_LIST_SETTING: "yes"}
         files = {name: private / f"{self.component}-{name}" for name in secrets if name not in settings}
@@ -140,24 +140,24 @@ class Part:
 
 
 class Parts(dict[str, Part]):
-    """A file's servers by kind, and what it says about the user's own application."""
+    """A file's entries by component, and what it says about the user's own application."""
 
     def __init__(self, content: dict[str, Any]) -> None:
         """Make a `Part` of each entry, and tell the redaction of logs which values are secrets and which are names."""
         self.content = content
         self.paths: dict[str, dict[str, Any]] = content.get(PATHS, {})
         self.locustfile: str = content.get(LOCUSTFILE, "")
-        for kind in (name for name in content if name not in NON_SERVER_KEYS):
-            entry = content[kind]
+        for component in (name for name in content if name not in NON_SERVER_KEYS):
+            entry = content[component]
             fields = _fields_of_part(entry)
-            defaults = {"port": components.SERVER_CLASSES[kind].port, "service": entry.get(MANAGED_ENDPOINT, "")}
+            defaults = {"port": components.SERVER_CLASSES[component].port, "service": entry.get(MANAGED_ENDPOINT, "")}
             if isinstance(fields.get("port"), dict):  # one port for each server, which `port_of` looks up
                 del fields["port"]
-            self[kind] = Part(kind, **(defaults | fields), written=entry)
-        for kind, entry in server_keys.other_server_entries(
+            self[component] = Part(component, **(defaults | fields), written=entry)
+        for component, entry in server_keys.other_server_entries(
             content
         ).items():  # further servers, whose product we do not know
-            self[kind] = Part(kind, **_fields_of_part(entry), written=entry)
+            self[component] = Part(component, **_fields_of_part(entry), written=entry)
         redaction.learn_secrets_in_values(content)
         redaction.protect_names(name for part in self.values() for name in part.names)
 
@@ -188,16 +188,18 @@ def ports_by_server(entry: dict[str, Any]) -> dict[str, int]:
 
 def with_shared_accounts(services: Services) -> Services:
     """Give each kind of server without its own account, such as a pooler, that of the server behind it."""
-    owners = {kind: components.entry_class(kind).account_of for kind in services}
-    return services | {kind: replace(services[owner], address="", port=0) for kind, owner in owners.items() if owner}
+    account_owners = {component: components.entry_class(component).account_of for component in services}
+    return services | {
+        component: replace(services[owner], address="", port=0) for component, owner in account_owners.items() if owner
+    }
 
 
 def client_environment(services: Services) -> dict[str, str]:
     """Return the variables that every process of a run needs for the clients of these services."""
     needed = [
-        components.SERVER_CLASSES[kind].entry.environment(services[kind])
-        for kind in services
-        if kind in components.SERVER_CLASSES
+        components.SERVER_CLASSES[component].entry.environment(services[component])
+        for component in services
+        if component in components.SERVER_CLASSES
     ]
     return {name: value for variables in needed for name, value in variables.items()}
 

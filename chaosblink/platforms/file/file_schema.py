@@ -67,11 +67,11 @@ PATH_SCHEMA = path_keys.schema(KEY_SCHEMAS)
 PATH_KEYS: dict[str, Schema] = PATH_SCHEMA["properties"]
 
 
-def _entry_schema(name: str, written: dict[str, Any], only_read: bool) -> Schema:
+def _entry_schema(component: str, written: dict[str, Any], only_read: bool) -> Schema:
     """Return the schema of one kind's entry, which the user has `written`, for the place that it names."""
     place = place_of(written)
-    product = components.entry_class(name)  # what the product declares about its entries
-    properties = _properties(product, place)
+    product = components.entry_class(component)  # what the product declares about its entries
+    properties = _allowed_key_schemas(product, place)
     required = [key for key in (*PLACES[place].required, *product.required()) if key in properties]
     if files_in_pod(written):  # the account may come from those files alone
         required = [key for key in required if key != "secret"]
@@ -82,7 +82,7 @@ def _entry_schema(name: str, written: dict[str, Any], only_read: bool) -> Schema
     return mapping_schema(properties, required=required)
 
 
-def _properties(product: type[Entry], place: str) -> dict[str, Schema]:
+def _allowed_key_schemas(product: type[Entry], place: str) -> dict[str, Schema]:
     """Return the schema of each key that a product's entry may have in a place."""
     is_allowed = {  # any other key is always allowed
         "service": product.has_service or product.may_have_service,
@@ -98,11 +98,11 @@ def _properties(product: type[Entry], place: str) -> dict[str, Schema]:
     for key, setting in product.settings.items():
         if setting.in_cluster or place != CLUSTER:
             properties[key] = text_schema(setting.pattern, setting.description)
-    usual = {
+    shared_keys = {
         key: KEY_SCHEMAS[key]
         for key in ("port", *BOUNDS, MAY_LOSE, "hand_over", UNLISTED, server_keys.CLIENT, *SERVICE_GUARANTEES)
     }
-    for key, key_schema in (usual | PLACES[place].keys).items():
+    for key, key_schema in (shared_keys | PLACES[place].keys).items():
         if is_allowed.get(key, True):
             properties[key] = key_schema
     if product.has_data:

@@ -108,15 +108,15 @@ SETTINGS_SCHEMA: Schema = {
 }
 
 
-def convert_settings(entry: Mapping[str, Any], place: str) -> dict[str, Any]:
-    """Return the settings among an entry's keys, converted; FileError names a bad one, with the prefix `place`."""
-    chosen = {}
+def convert_settings(entry: Mapping[str, Any], key_prefix: str) -> dict[str, Any]:
+    """Return the settings among an entry's keys, converted; FileError names a bad one, with the prefix `key_prefix`."""
+    converted = {}
     for key in (key for key in CONVERTERS if key in entry):
         try:
-            chosen[key] = CONVERTERS[key](entry[key])
+            converted[key] = CONVERTERS[key](entry[key])
         except ValueError as wanted:
-            raise FileError(f"{place}{key} takes {wanted}, not {entry[key]!r}") from None
-    return chosen
+            raise FileError(f"{key_prefix}{key} takes {wanted}, not {entry[key]!r}") from None
+    return converted
 
 
 class FileSettings:
@@ -148,8 +148,8 @@ class FileSettings:
 
     def settings(self, component: str, experiment: str = "") -> Settings:
         """Return a component's bounds, changed by each pattern that matches the experiment; the last one wins."""
-        chosen = dict(self._by_component.get(component, {}))
+        merged = dict(self._by_component.get(component, {}))
         for pattern, settings in self._by_pattern.items():
             if fnmatchcase(experiment, pattern):
-                chosen |= settings
-        return Settings(**chosen)
+                merged |= settings
+        return Settings(**merged)

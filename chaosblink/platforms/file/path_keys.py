@@ -4,8 +4,7 @@ A platform file is the YAML in which the user describes their servers. An entry 
 It may have two more: a `login` that comes first, and a `read_back` that later looks for each acknowledged write. A
 secret in them is written as its *source*, such as `env:TOKEN` or `secret:NAME/KEY`.
 
-This module has the paths' schema, finds the mistakes that the schema misses, and fills in the secrets for the client
-(`service_of_path`).
+This module has the paths' keys, placeholders and schema, and the functions that walk through their requests.
 """
 
 from __future__ import annotations
@@ -58,27 +57,32 @@ Request = dict[str, Any]
 Paths = dict[str, Request]
 
 
-def schema(keys: dict[str, Schema]) -> Schema:
-    """Return the schema of one path; `keys` are the schemas of the file's keys by name."""
-    request = {key: keys[key] for key in ("url", "method", "status", "contains")}
+def schema(key_schemas: dict[str, Schema]) -> Schema:
+    """Return the schema of one path; `key_schemas` are the schemas of the file's keys by name."""
+    request = {key: key_schemas[key] for key in ("url", "method", "status", "contains")}
     request[HEADERS] = {}  # unchecked, because the schema's messages would show their values; see `mistakes`
-    request["body"] = keys["body"] | {"maxLength": 20_000, "description": "a text or JSON of up to 20,000 characters"}
+    request["body"] = key_schemas["body"] | {
+        "maxLength": 20_000,
+        "description": "a text or JSON of up to 20,000 characters",
+    }
     hint = 'a URL or a mapping, as in {url: "http://web.shop/orders/{id}"}'
-    url_or_location = keys["url"] | {"pattern": rf"{keys['url']['pattern']}|^\{{location\}}$"}
+    url_or_location = key_schemas["url"] | {"pattern": rf"{key_schemas['url']['pattern']}|^\{{location\}}$"}
     read_back_keys = {
         "url": url_or_location,
-        "missing": keys["status"],
+        "missing": key_schemas["status"],
         FINDS_OLD_WRITES: text_schema("yes|no", "true or false"),
     }
-    more = {
+    further_keys = {
         READ_BACK_KEY: mapping_schema(request | read_back_keys, hint, required=["url"]),
         LOGIN: mapping_schema(
             request | {"body": {}}, "a mapping, as in {url: http://web.shop/login}", required=["url"]
         ),
         ACCOUNT: {},
     }
-    bounds = {key: keys[key] for key in ("back_within", "limit", "may_lose")}
-    return mapping_schema(request | bounds | more, "a mapping, as in {url: http://web.shop/cart}", required=["url"])
+    bounds = {key: key_schemas[key] for key in ("back_within", "limit", "may_lose")}
+    return mapping_schema(
+        request | bounds | further_keys, "a mapping, as in {url: http://web.shop/cart}", required=["url"]
+    )
 
 
 def with_json_bodies(content: Any) -> Any:

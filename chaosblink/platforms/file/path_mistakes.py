@@ -45,16 +45,20 @@ def mistakes_in_paths(paths: Paths, namespaces: list[str]) -> Iterator[str]:
         if "may_lose" in path and READ_BACK_KEY not in path:
             yield f"paths.{name}.may_lose: it needs a `{READ_BACK_KEY}`, which finds the lost writes"
         for prefix, request in requests_of(path):
-            place = f"paths.{name}.{prefix}{HEADERS}"
+            headers_key = f"paths.{name}.{prefix}{HEADERS}"
             headers = request.get(HEADERS, {})
             if not isinstance(headers, dict):
-                yield f"{place}: it takes a mapping, as in {{Authorization: Bearer env:TOKEN}}"
+                yield f"{headers_key}: it takes a mapping, as in {{Authorization: Bearer env:TOKEN}}"
                 return
             for header, value in headers.items():
                 if why := _why_bad_header(header, value, namespaces):
-                    yield f"{place}: {why}"
-        wrong = (*_read_back_mistakes(path), *_login_mistakes(path, namespaces), *_account_mistakes(path, namespaces))
-        yield from (f"paths.{name}.{line}" for line in wrong)
+                    yield f"{headers_key}: {why}"
+        other_mistakes = (
+            *_read_back_mistakes(path),
+            *_login_mistakes(path, namespaces),
+            *_account_mistakes(path, namespaces),
+        )
+        yield from (f"paths.{name}.{line}" for line in other_mistakes)
 
 
 def _sent_text(request: Request) -> str:
@@ -65,17 +69,18 @@ def _sent_text(request: Request) -> str:
 def _read_back_mistakes(path: Request) -> Iterator[str]:
     if not (read_back := path.get(READ_BACK_KEY)):
         return
-    assigned = {*ASSIGNED_ID_PLACEHOLDER.findall(_sent_text(read_back))}
+    assigned_ids = {*ASSIGNED_ID_PLACEHOLDER.findall(_sent_text(read_back))}
     if ID_PLACEHOLDER not in _sent_text(path):
         why = (
             "because a failover may give a lost write's number to another"
-            if assigned
+            if assigned_ids
             else "so that each write can be found"
         )
         yield f'url: write "{ID_PLACEHOLDER}" into it or the body, {why}'
-    if ID_PLACEHOLDER not in _sent_text(read_back) and not assigned:
-        yield f'{READ_BACK_KEY}.url: write "{ID_PLACEHOLDER}" into it or the body, or "{{answer.id}}" if the server assigns the id'
-    if LOCATION_PLACEHOLDER in assigned and read_back["url"] != LOCATION_PLACEHOLDER:
+    if ID_PLACEHOLDER not in _sent_text(read_back) and not assigned_ids:
+        alternative = '"{answer.id}" if the server assigns the id'
+        yield f'{READ_BACK_KEY}.url: write "{ID_PLACEHOLDER}" into it or the body, or {alternative}'
+    if LOCATION_PLACEHOLDER in assigned_ids and read_back["url"] != LOCATION_PLACEHOLDER:
         yield f'{READ_BACK_KEY}.url: "{LOCATION_PLACEHOLDER}" must be the whole URL'
     statuses_of_missing = [read_back["missing"]] if "missing" in read_back else NOT_FOUND_STATUSES
     if read_back.get("status", 200) in statuses_of_missing:
@@ -98,7 +103,8 @@ def _account_mistakes(path: Request, namespaces: list[str]) -> Iterator[str]:
     account = path.get(ACCOUNT, {})
     allowed_besides_ca = (set[str](), set(CLIENT_CERTIFICATE_KEYS))  # nothing, or the whole pair
     if not isinstance(account, dict) or account.keys() - {CA_CERT_KEY} not in allowed_besides_ca:
-        yield f"{ACCOUNT}: it takes {CA_CERT_KEY}, and tls.crt together with tls.key, as in {{{CA_CERT_KEY}: file:ca.pem}}"
+        example = f"{{{CA_CERT_KEY}: file:ca.pem}}"
+        yield f"{ACCOUNT}: it takes {CA_CERT_KEY}, and tls.crt together with tls.key, as in {example}"
     else:
         wrong = (_why_bad_source(name, str(source), namespaces) for name, source in account.items())
         yield from (f"{ACCOUNT}: {why}" for why in wrong if why)
@@ -116,16 +122,16 @@ def _why_bad_header(header: Any, value: Any, namespaces: list[str]) -> str:
     )
 
 
-def _why_bad_source(place: str, source: str, namespaces: list[str]) -> str:
-    """Return why `source` cannot provide the secret in `place`, such as a header; empty if it can."""
+def _why_bad_source(used_in: str, source: str, namespaces: list[str]) -> str:
+    """Return why `source` cannot provide the secret in `used_in`, such as a header; empty if it can."""
     is_in_cluster = bool(namespaces)
     if not is_in_cluster:
         fits = re.search(SECRET_SOURCE_SCHEMA["pattern"], source)
         return (
-            "" if fits else f"outside a cluster, a secret in {place} comes from {SECRET_SOURCE_SCHEMA['description']}"
+            "" if fits else f"outside a cluster, a secret in {used_in} comes from {SECRET_SOURCE_SCHEMA['description']}"
         )
     if not (secret := CLUSTER_SOURCE.fullmatch(source)):
-        return f"in a cluster, a secret in {place} comes from secret:NAME/KEY or secret:NAMESPACE/NAME/KEY"
+        return f"in a cluster, a secret in {used_in} comes from secret:NAME/KEY or secret:NAMESPACE/NAME/KEY"
     if secret["namespace"] not in (None, *namespaces):
-        return f"put the Secret of {place} into a namespace of the file's servers: {', '.join(namespaces)}"
+        return f"put the Secret of {used_in} into a namespace of the file's servers: {', '.join(namespaces)}"
     return ""

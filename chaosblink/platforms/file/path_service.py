@@ -38,7 +38,7 @@ ReadSecret = Callable[[str, str], str]
 """Returns a secret, given the file's key that names it (for error messages) and its source."""
 
 
-def service_of_path(name: str, path: Request, read: ReadSecret, private: Path, directory: str = "") -> Service:
+def service_of_path(name: str, path: Request, read_secret: ReadSecret, private: Path, directory: str = "") -> Service:
     """Return a path as its client needs it, and write its secrets to files in the `private` folder.
 
     `directory` is that of the platform file.
@@ -47,33 +47,33 @@ def service_of_path(name: str, path: Request, read: ReadSecret, private: Path, d
 
     def read_line(key: str, source: str) -> str:
         """Read a secret that must fit on one line, and note it for the redaction."""
-        secret = read(f"paths.{name}.{key}", source).strip()
+        secret = read_secret(f"paths.{name}.{key}", source).strip()
         secrets.append(secret)
         if not secret or not secret.isprintable():
             raise PlatformError(f"paths.{name}.{key}: {source} must hold one line of text")
         return secret
 
-    headers, renewed = _fill_headers(path, read_line, directory)
-    contents = {HEADERS: json.dumps(headers), NOTES_FILE: ""}
+    headers, rotating_headers = _fill_headers(path, read_line, directory)
+    file_contents = {HEADERS: json.dumps(headers), NOTES_FILE: ""}
     if "body" in path.get(LOGIN, {}):
-        contents[f"{LOGIN}.body"] = _fill_login_body(path[LOGIN]["body"], read_line)
-    contents[SECRETS_FILE] = "".join(f"{each}\n" for each in secrets)
+        file_contents[f"{LOGIN}.body"] = _fill_login_body(path[LOGIN]["body"], read_line)
+    file_contents[SECRETS_FILE] = "".join(f"{each}\n" for each in secrets)
     for key, source in sorted(path.get(ACCOUNT, {}).items()):
         file = CA_CERT_KEY if key == CA_CERT_KEY else CERTIFICATE_FILE  # the certificate and its key share one file
-        contents[file] = contents.get(file, "") + read(f"paths.{name}.{ACCOUNT}.{key}", source) + "\n"
-    contents = with_system_ca(
-        contents, "SSL_CERT_FILE" in CALLERS_ENVIRONMENT
-    )  # the clients do not inherit that variable
-    files = {key: str(private / f"path-{name}-{key}") for key in contents}
+        file_contents[file] = file_contents.get(file, "") + read_secret(f"paths.{name}.{ACCOUNT}.{key}", source) + "\n"
+    # the clients do not inherit that variable
+    file_contents = with_system_ca(file_contents, "SSL_CERT_FILE" in CALLERS_ENVIRONMENT)
+    files = {key: str(private / f"path-{name}-{key}") for key in file_contents}
     for key, file in files.items():
-        write_private(Path(file), contents[key].encode())
+        write_private(Path(file), file_contents[key].encode())
     try:
         tls_context(files.get(CA_CERT_KEY, ""), files.get(CERTIFICATE_FILE, ""))  # only to check the files
     except OSError:
         raise PlatformError(f"paths.{name}.{ACCOUNT}: it takes PEM, and a matching key without a password") from None
     notes_file = files.pop(NOTES_FILE)  # `files` are secrets, and this one is not
     return Service(
-        settings=_public_settings(path) | {NOTES_FILE: notes_file, ROTATING_HEADERS: json.dumps(renewed)}, files=files
+        settings=_public_settings(path) | {NOTES_FILE: notes_file, ROTATING_HEADERS: json.dumps(rotating_headers)},
+        files=files,
     )
 
 
@@ -108,7 +108,7 @@ def _fill_headers(path: Request, read_line: ReadSecret, directory: str) -> tuple
     the user may replace, as the header's name, the text before the secret, and the file.
     """
     headers: Request = {}
-    renewed: Request = {}
+    rotating_headers: Request = {}
     for prefix, request in requests_of(path):
         request_name = prefix.rstrip(".")
         filled = dict(request.get(HEADERS, {}))
@@ -119,8 +119,8 @@ def _fill_headers(path: Request, read_line: ReadSecret, directory: str) -> tuple
             filled[header] = match["before"] + read_line(f"{prefix}{HEADERS}.{header}", match["source"])
             scheme, _, name = match["source"].partition(":")
             if scheme == "file" and (file := Path(directory, Path(name).expanduser())).is_file():
-                renewed.setdefault(request_name, []).append((header, match["before"], str(file)))
-    return headers, renewed
+                rotating_headers.setdefault(request_name, []).append((header, match["before"], str(file)))
+    return headers, rotating_headers
 
 
 def _fill_login_body(body: str, read_line: ReadSecret) -> str:

@@ -82,12 +82,13 @@ def read(path: Path, only_read: bool = False) -> Parts:
     content = yaml_files.read_yaml(path, written=True)
     content = scalars.with_written_text(path_keys.with_json_bodies(content))
     redaction.learn_secrets_in_values(content)  # so that no message shows a secret that the file holds
+    # the schema checks these
     may_be_no_mapping = (
         LOCUSTFILE,
         RULES_OFF,
         server_keys.GROUPS,
         server_keys.ACCEPTED_SINGLE_POINTS,
-    )  # the schema checks these
+    )
     entries = []
     if isinstance(content, dict):
         entries = [entry for name, entry in content.items() if name not in may_be_no_mapping]
@@ -103,46 +104,51 @@ def read(path: Path, only_read: bool = False) -> Parts:
         ) from None  # it may quote a secret
 
 
-def check_content(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
+def check_content(content: dict[str, Any], url_sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
     """Normalise and check a file's content, and return its entries; FileError names the first mistake.
 
-    `sources` says for each entry that had a URL where that URL is, so that its password can be read later.
+    `url_sources` says for each entry that had a URL where that URL is, so that its password can be read later.
     """
     content = {str(name): normalise_entry(entry) for name, entry in content.items()}
     if (
-        wrong := next(unknown_components(content), "")
+        mistake := next(unknown_components(content), "")
         or next(misplaced_collections(content), "")
         or next(schemas.schema_problems(content, schema(content, only_read)), "")
     ):
-        raise FileError(f"{path}: {wrong}")
-    parts = Parts(content | {kind: content[kind] | {urls.FROM_URL: source} for kind, source in sources.items()})
-    if wrong := next(contradictions(parts, only_read), ""):
-        raise FileError(f"{path}: {wrong}")
+        raise FileError(f"{path}: {mistake}")
+    parts = Parts(
+        content | {component: content[component] | {urls.FROM_URL: source} for component, source in url_sources.items()}
+    )
+    if mistake := next(contradictions(parts, only_read), ""):
+        raise FileError(f"{path}: {mistake}")
     return parts
 
 
 def _expand_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], dict[str, str]]:
     """Return the content with each connection URL spelt out in plain keys, and where each kind's URL is."""
-    expanded, sources = dict(content), {}
-    for kind in (name for name in content if name not in NON_SERVER_KEYS and name in components.platform_file_kinds()):
-        entry = content[kind]
+    expanded, url_sources = dict(content), {}
+    for component in (
+        name for name in content if name not in NON_SERVER_KEYS and name in components.platform_file_kinds()
+    ):
+        entry = content[component]
         for key in (each for each in ("service", MANAGED_ENDPOINT) if each in entry):
             try:
-                if _has_url(entry, key) and has_only_secret_sources(
-                    entry.get(ACCOUNT, {})
-                ):  # a bad account is reported later
-                    expanded[kind] = urls.expand_url(components.entry_class(kind), entry, key, path.resolve().parent)
-                    sources[kind] = entry[key]
+                # a bad account is reported later
+                if _has_url(entry, key) and has_only_secret_sources(entry.get(ACCOUNT, {})):
+                    expanded[component] = urls.expand_url(
+                        components.entry_class(component), entry, key, path.resolve().parent
+                    )
+                    url_sources[component] = entry[key]
             except ValueError as error:
-                raise FileError(f"{path}: {kind}.{key}: {error}") from None
+                raise FileError(f"{path}: {component}.{key}: {error}") from None
         # Without a URL, the product may take the same settings from the user's environment, as libpq does.
-        if kind not in sources and has_only_secret_sources(entry.get(ACCOUNT)):
-            declared = components.entry_class(kind)
+        if component not in url_sources and has_only_secret_sources(entry.get(ACCOUNT)):
+            product = components.entry_class(component)
             try:
-                expanded[kind] = urls.with_url_values(declared, entry, declared.from_caller(entry))
+                expanded[component] = urls.with_url_values(product, entry, product.from_caller(entry))
             except ValueError as error:
-                raise FileError(f"{path}: {kind}: {error}") from None
-    return expanded, sources
+                raise FileError(f"{path}: {component}: {error}") from None
+    return expanded, url_sources
 
 
 def _has_url(entry: dict[str, Any], key: str) -> bool:

@@ -1,7 +1,7 @@
 """Lets our clients follow a secret or a certificate that the user replaces during a run.
 
-Clients read a private *copy* of each secret, and `copy` is always its path. When a server refuses a login, the client
-calls `reload_secret`, which reads the user's original file again. Three files may lie beside a copy:
+Clients read a private copy of each secret, and `copy_file` is always its path. When a server refuses a login, the
+client calls `reload_secret`, which reads the user's original file again. Three files may lie beside a copy:
 
 - `.source` says where the original is.
 - `.former` keeps earlier values, which must be redacted from the run's records too.
@@ -28,58 +28,58 @@ from chaosblink.system.state import write_private
 
 _CERTIFICATE_OR_KEY = re.compile("-----BEGIN (?!X509 CRL)")
 """Matches any PEM block except a revocation list."""
-_USER = ".user"
+_USER_SUFFIX = ".user"
 """The ending of the user name's copy."""
 
 
-def note_source(copy: str, source: str, directory: str, url_of: str = "") -> None:
+def note_source(copy_file: str, source: str, directory: str, url_of: str = "") -> None:
     """Remember a secret's `source` if that is a file, as in `file:PATH`; a relative path begins at `directory`.
 
     With `url_of`, the name of a product, the file holds a connection URL, and the secret is the password in it.
     """
     if source.startswith("file:"):
-        write_private(Path(f"{copy}.source"), json.dumps([source, directory, url_of]).encode())
+        write_private(Path(f"{copy_file}.source"), json.dumps([source, directory, url_of]).encode())
 
 
-def reload_secret(copy: str, refused: str, cleaned: Callable[[str], str] = str) -> str:
+def reload_secret(copy_file: str, refused: str, cleaned: Callable[[str], str] = str) -> str:
     """Return the secret to try in place of a refused one, and give it to later clients; empty if there is none.
 
     `cleaned` turns the original's text into the secret, for example by stripping it.
     """
-    latest = cleaned(_read_original(copy))
+    latest = cleaned(_read_original(copy_file))
     if not latest or latest == refused:
         return ""
-    if not copy.endswith(_USER):
+    if not copy_file.endswith(_USER_SUFFIX):
         redaction.remember_secret(latest)  # keeps it out of all output
     with suppress(OSError):  # the run has ended, and removed its secrets
-        _replace_copy(copy, latest)
+        _replace_copy(copy_file, latest)
     return latest
 
 
-def note_user(copy: str, name: str, source: str, directory: str, url_of: str = "") -> None:
+def note_user(copy_file: str, name: str, source: str, directory: str, url_of: str = "") -> None:
     """Remember where the user of a password came from, if that is a file which still has this name."""
-    user_copy = copy + _USER
+    user_copy = copy_file + _USER_SUFFIX
     note_source(user_copy, source, directory, url_of)
     if name and _read_original(user_copy) == name:
         write_private(Path(user_copy), name.encode())
 
 
-def current_user(copy: str) -> str:
+def current_user(copy_file: str) -> str:
     """Return the user that goes with a password's copy; empty unless it is renewed from a file."""
     try:
-        return Path(copy + _USER).read_text(encoding="utf-8") if copy else ""
+        return Path(copy_file + _USER_SUFFIX).read_text(encoding="utf-8") if copy_file else ""
     except FileNotFoundError:
         return ""
 
 
-def reload_user(copy: str, refused: str) -> str:
+def reload_user(copy_file: str, refused: str) -> str:
     """Return the user to try in place of a refused one, as `reload_secret` does."""
-    return reload_secret(copy + _USER, refused) if current_user(copy) else ""
+    return reload_secret(copy_file + _USER_SUFFIX, refused) if current_user(copy_file) else ""
 
 
-def has_source_file(copy: str) -> bool:
+def has_source_file(copy_file: str) -> bool:
     """Return whether a private copy is renewed from its source."""
-    return Path(f"{copy}.source").exists()
+    return Path(f"{copy_file}.source").exists()
 
 
 def renew_certificates(service: Service) -> None:
@@ -87,27 +87,33 @@ def renew_certificates(service: Service) -> None:
 
     An original that is half written is ignored until a later call.
     """
-    current = {copy: Path(copy).read_text(encoding="utf-8") for copy in service.files.values()}
-    followed = [copy for copy, text in current.items() if _CERTIFICATE_OR_KEY.search(text) and has_source_file(copy)]
-    originals = {copy: _read_original(copy) for copy in followed}
+    text_by_copy = {copy_file: Path(copy_file).read_text(encoding="utf-8") for copy_file in service.files.values()}
+    renewable = [
+        copy_file
+        for copy_file, text in text_by_copy.items()
+        if _CERTIFICATE_OR_KEY.search(text) and has_source_file(copy_file)
+    ]
+    originals = {copy_file: _read_original(copy_file) for copy_file in renewable}
 
     latest_ca = originals.pop(service.ca_file, "")
-    if latest_ca not in current.get(service.ca_file, ""):
+    if latest_ca not in text_by_copy.get(service.ca_file, ""):
         with suppress(ssl.SSLError):
             ssl.create_default_context(cadata=latest_ca.encode("ascii", "ignore").decode())  # raises if incomplete
             # The old CA stays trusted, as in an application that has loaded it.
-            _replace_copy(service.ca_file, f"{current[service.ca_file]}\n{latest_ca}")
+            _replace_copy(service.ca_file, f"{text_by_copy[service.ca_file]}\n{latest_ca}")
 
-    new_by_old_text = {current[copy]: text for copy, text in originals.items() if text != current[copy]}
+    new_by_old_text = {
+        text_by_copy[copy_file]: text for copy_file, text in originals.items() if text != text_by_copy[copy_file]
+    }
     if not new_by_old_text or not _keys_match_certificates(originals.values()):
         return
     # Replace the texts inside every copy, because a product may also keep a certificate and its key in one file.
-    for copy in current.keys() - {service.ca_file}:
-        updated = current[copy]
+    for copy_file in text_by_copy.keys() - {service.ca_file}:
+        updated = text_by_copy[copy_file]
         for old, new in new_by_old_text.items():
             updated = updated.replace(old, new)
-        if updated != current[copy]:
-            _replace_copy(copy, updated)
+        if updated != text_by_copy[copy_file]:
+            _replace_copy(copy_file, updated)
 
 
 def _keys_match_certificates(files: Iterable[str]) -> bool:
@@ -115,46 +121,46 @@ def _keys_match_certificates(files: Iterable[str]) -> bool:
     from cryptography import x509  # slow to import, and every client imports this module
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-    keys, certified = [], []
+    keys_of_private, keys_of_certificates = [], []
     try:
         for pem in map(str.encode, files):
             has_key = b"PRIVATE KEY" in pem
             if has_key:
-                keys.append(load_pem_private_key(pem, password=None).public_key())
+                keys_of_private.append(load_pem_private_key(pem, password=None).public_key())
             if not has_key or b"CERTIFICATE" in pem:  # a file with neither is incomplete, and raises here
-                certified.append(x509.load_pem_x509_certificate(pem).public_key())
+                keys_of_certificates.append(x509.load_pem_x509_certificate(pem).public_key())
     except (TypeError, ValueError):
         return False
-    return all(key in certified for key in keys)
+    return all(key in keys_of_certificates for key in keys_of_private)
 
 
-def _replace_copy(copy: str, latest: str) -> None:
+def _replace_copy(copy_file: str, latest: str) -> None:
     """Replace a copy atomically, and keep its former value."""
-    if (former := Path(copy).read_text(encoding="utf-8")) != latest:
-        with open(f"{copy}.former", "a", encoding="utf-8", opener=_open_private) as file:
+    if (former := Path(copy_file).read_text(encoding="utf-8")) != latest:
+        with open(f"{copy_file}.former", "a", encoding="utf-8", opener=_open_private) as file:
             file.write(f"{former}\n")
-        draft = Path(f"{copy}.{threading.get_native_id()}")
+        draft = Path(f"{copy_file}.{threading.get_native_id()}")
         write_private(draft, latest.encode())
-        draft.replace(copy)
+        draft.replace(copy_file)
 
 
-def former_and_latest_values(copy: str) -> list[str]:
+def former_and_latest_values(copy_file: str) -> list[str]:
     """Return a secret's former values, and the one that its source has now."""
-    former_file = Path(f"{copy}.former")
-    latest = _read_original(copy)
+    former_file = Path(f"{copy_file}.former")
+    latest = _read_original(copy_file)
     former = former_file.read_text(encoding="utf-8") if former_file.exists() else ""
     return [text for text in (latest, former) if text]
 
 
-def _read_original(copy: str) -> str:
+def _read_original(copy_file: str) -> str:
     """Return what a copy's original holds now; empty if it has none, or if that cannot be read."""
-    if not copy:
+    if not copy_file:
         return ""
     try:
-        source, directory, url_of = json.loads(Path(f"{copy}.source").read_text(encoding="utf-8"))
+        source, directory, url_of = json.loads(Path(f"{copy_file}.source").read_text(encoding="utf-8"))
         if not url_of:
             return urls.read_source(source, directory)
-        if copy.endswith(_USER):
+        if copy_file.endswith(_USER_SUFFIX):
             return urls.read_url(components.SERVER_CLASSES[url_of].entry, source, directory).username
         entry: dict[str, Any] = {urls.FROM_URL: source, "directory": directory}
         return urls.password_values(components.SERVER_CLASSES[url_of].entry, entry)["password"]

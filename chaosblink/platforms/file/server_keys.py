@@ -88,27 +88,29 @@ def schemas(content: Mapping[str, Any]) -> dict[str, Schema]:
     }
 
 
-def is_experiment_prefix(name: str, kinds: Iterable[str]) -> bool:
+def is_experiment_prefix(name: str, component_names: Iterable[str]) -> bool:
     """Return whether a name is already the beginning of an experiment for these kinds of server."""
     taken = {EACH_SERVER_PREFIX, ONE_SERVER_PREFIX}
-    for kind in (components.SERVER_CLASSES[each] for each in kinds):
+    for component in (components.SERVER_CLASSES[each] for each in component_names):
         # `working` are the roles of its healthy servers, and `leading` is that of its leader.
-        roles = [*kind.working, f"{kind.leading}-machine", f"{kind.leading}-node", "node", "all"]
-        taken |= {kind.name, *(f"{kind.name}-{role}" for role in roles)}
+        roles = [*component.working, f"{component.leading}-machine", f"{component.leading}-node", "node", "all"]
+        taken |= {component.name, *(f"{component.name}-{role}" for role in roles)}
     return name in taken or name.startswith(f"{ONE_SERVER_PREFIX}-")
 
 
 def contradictions(content: Mapping[str, Any]) -> Iterator[str]:
     """Yield a line for each name that is not fit to begin the names of experiments, and for a broken command."""
-    kinds = [name for name in content if name in components.SERVER_CLASSES and name != SERVERS_KEY]
+    component_names = [name for name in content if name in components.SERVER_CLASSES and name != SERVERS_KEY]
     for key in (SERVERS_KEY, GROUPS):
         for name in content.get(key, {}):
             if not _VALID_NAME.fullmatch(name):
                 yield f"{key}: {name!r} must be up to 40 lower-case letters, digits and dashes, with a letter first"
-            elif is_experiment_prefix(name, kinds) or (key == GROUPS and name in content.get(SERVERS_KEY, {})):
+            elif is_experiment_prefix(name, component_names) or (
+                key == GROUPS and name in content.get(SERVERS_KEY, {})
+            ):
                 yield f"{key}.{name}: other experiments begin with this name; choose another"
-    for kind, entry in other_server_entries(content).items():
+    for component, entry in other_server_entries(content).items():
         try:
             shlex.split(entry.get(READY, ""))
         except ValueError:
-            yield f"{kind}.{READY}: close its quotes"
+            yield f"{component}.{READY}: close its quotes"

@@ -4,7 +4,7 @@ A platform file is the YAML in which the user describes their servers, and an en
 `expand_url` replaces the URL with the plain keys that the user could have written. The password is left where it is,
 and `password_values` fetches it when a client needs it. No message quotes a URL, because it may hold that password.
 
-Everywhere, `kind` is the product's `Entry` class. Its `schemes` map each URL scheme to the default port, and its
+`product` is the product's `Entry` class. Its `schemes` map each URL scheme to the default port, and its
 `from_url` turns a URL into settings and the paths of certificate files.
 """
 
@@ -41,9 +41,9 @@ MALFORMED = "its URL is not understood; percent-encode the characters @ / ? and 
 
 def read_source(source: str, directory: str | Path) -> str:
     """Return the text at `env:VARIABLE` or `file:PATH`; ValueError with the next step."""
-    kind, _, name = source.partition(":")
+    scheme, _, name = source.partition(":")
     shown = name if _USUAL_NAME.fullmatch(name) or looks_harmless(name) else REDACTION_MARK
-    if kind == "env":
+    if scheme == "env":
         if name not in CALLERS_ENVIRONMENT:
             raise ValueError(f"the variable {shown} is not set; export it")
         return CALLERS_ENVIRONMENT[name]
@@ -58,78 +58,78 @@ def is_url(written: Any) -> bool:
     return isinstance(written, str) and bool("://" in written or _URL_SOURCE.fullmatch(written))
 
 
-def expand_url(kind: type[Entry], entry: dict[str, Any], key: str, directory: Path) -> dict[str, Any]:
+def expand_url(product: type[Entry], entry: dict[str, Any], key: str, directory: Path) -> dict[str, Any]:
     """Return an entry with the hosts and settings of the URL in `key`; ValueError tells the user what to do.
 
     The password is left out, and the entry's own keys win. The hosts are written into the entry, so that the user's
     consent to a run covers them, and is asked for again if they change.
     """
     written = entry[key]
-    url = read_url(kind, written, directory)
-    from_url = kind.from_url(url)
+    url = read_url(product, written, directory)
+    from_url = product.from_url(url)
     has_password = bool(from_url.pop("password", ""))
     is_in_platform_file = not _URL_SOURCE.fullmatch(written)
     if has_password and is_in_platform_file:
         raise ValueError("a URL with a password belongs in a variable or a file; write env:VARIABLE or file:PATH")
     hosts = ",".join(authority(host, port) for host, port in url.hosts)
-    return with_url_values(kind, entry, from_url) | {key: hosts}
+    return with_url_values(product, entry, from_url) | {key: hosts}
 
 
-def with_url_values(kind: type[Entry], entry: dict[str, Any], from_url: EntryValues) -> dict[str, Any]:
+def with_url_values(product: type[Entry], entry: dict[str, Any], from_url: EntryValues) -> dict[str, Any]:
     """Return an entry with those settings and files from `Entry.from_url` that it does not set itself."""
-    files = {name: f"file:{value}" for name, value in from_url.items() if name not in kind.settings}
+    files = {name: f"file:{value}" for name, value in from_url.items() if name not in product.settings}
     account = {"account": files | entry.get("account", {})} if files else {}
     settings = {
         name: value
         for name, value in from_url.items()
-        if name in kind.settings and name not in entry.get("account", {})
+        if name in product.settings and name not in entry.get("account", {})
     }
     return settings | entry | account
 
 
-def password_values(kind: type[Entry], entry: dict[str, Any]) -> dict[str, str]:
+def password_values(product: type[Entry], entry: dict[str, Any]) -> dict[str, str]:
     """Return the password of an entry's URL as a value of its account; nothing if the entry has no URL."""
     if FROM_URL not in entry:
         return {}
     try:
-        url = read_url(kind, entry[FROM_URL], entry["directory"])
-        return {"password": kind.from_url(url).get("password", "")}
+        url = read_url(product, entry[FROM_URL], entry["directory"])
+        return {"password": product.from_url(url).get("password", "")}
     except ValueError as error:
         raise PlatformError(f"{MANAGED_ENDPOINT if MANAGED_ENDPOINT in entry else 'service'}: {error}") from None
 
 
-def read_url(kind: type[Entry], written: str, directory: str | Path) -> Url:
+def read_url(product: type[Entry], written: str, directory: str | Path) -> Url:
     """Parse a URL, or the one of this product in a variable or a file; ValueError tells the user what to do."""
-    if not kind.schemes:
+    if not product.schemes:
         raise ValueError("it takes no URL; write HOST:PORT")
     text = read_source(written, directory) if _URL_SOURCE.fullmatch(written) else written
-    if not (parts := URL.fullmatch(_only_url(kind, text))):
+    if not (match := URL.fullmatch(_only_url(product, text))):
         raise ValueError(MALFORMED)
-    if (parts["driver"] or "").lower() in ("ssl", "tls"):
+    if (match["driver"] or "").lower() in ("ssl", "tls"):
         raise ValueError("its scheme is not supported; demand TLS as in docs/reference/platform-file.md")
-    scheme = parts["scheme"].lower()
-    options = _options(parts["query"] or "")
+    scheme = match["scheme"].lower()
+    options = _options(match["query"] or "")
 
     # The options override the hosts and the account, as they do in libpq.
-    written_hosts = options.get("host") or unquote(parts["hosts"])
-    hosts = _hosts(written_hosts, ports=options.get("port") or str(kind.schemes[scheme]))
-    has_port = bool(options.get("port") or re.search(r":\d+(,|\Z)", options.get("host") or parts["hosts"]))
-    user, _, secret = map(unquote, (parts["account"] or "").partition(":"))
+    written_hosts = options.get("host") or unquote(match["hosts"])
+    hosts = _hosts(written_hosts, ports=options.get("port") or str(product.schemes[scheme]))
+    has_port = bool(options.get("port") or re.search(r":\d+(,|\Z)", options.get("host") or match["hosts"]))
+    user, _, secret = map(unquote, (match["account"] or "").partition(":"))
     user = options.get("user", options.get("username", user))
     secret = options.get("password", secret)
-    path = unquote(parts["path"] or "")
+    path = unquote(match["path"] or "")
     return Url(scheme, hosts, user, secret, path, options, has_port)
 
 
-def _only_url(kind: type[Entry], text: str) -> str:
+def _only_url(product: type[Entry], text: str) -> str:
     """Return the one URL of this product in a text, which may be a whole `.env` file; ValueError unless it has one."""
     fitting = []
     for url in {line[2] for line in _URL_LINE.finditer(text)}:
         scheme = re.split("[:+]", url.removeprefix("jdbc:"))[0]
-        if scheme.lower() in kind.schemes:
+        if scheme.lower() in product.schemes:
             fitting.append(url)
     if len(fitting) != 1:
-        starts = " or ".join(f"{scheme}://" for scheme in kind.schemes)
+        starts = " or ".join(f"{scheme}://" for scheme in product.schemes)
         raise ValueError(f"it takes one URL that starts with {starts}, but found {len(fitting)}")
     return fitting[0]
 

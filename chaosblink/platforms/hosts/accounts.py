@@ -51,11 +51,11 @@ def _note_sources(part: Part, server: HostedServer, service: Service) -> None:
     sources = part.written.get(ACCOUNT, {})
     directory = server.entry.get("directory", "")
     url_source = server.entry.get(urls.FROM_URL, "")
-    for name, copy in service.files.items():
+    for name, copy_file in service.files.items():
         if name in sources:
-            rotation.note_source(copy, sources[name], directory)
+            rotation.note_source(copy_file, sources[name], directory)
         elif name == "password":
-            rotation.note_source(copy, url_source, directory, url_of=part.component)
+            rotation.note_source(copy_file, url_source, directory, url_of=part.component)
 
     password_copy = service.files.get("password", "")
     if password_copy and rotation.has_source_file(password_copy):  # the user name may change with the password
@@ -94,36 +94,42 @@ def _resolved_address(written: str) -> tuple[str, int]:
     return resolve_host(host), port
 
 
-def _read_secret(key: str, source: str, server: HostedServer) -> str:
-    """Return the secret from one source. `key` is its place in the platform file, for an error's message."""
+def _read_secret(key_in_file: str, source: str, server: HostedServer) -> str:
+    """Return the secret from one source. `key_in_file` is its place in the platform file, for an error's message."""
     scheme, _, name = source.partition(":")
     if scheme in ("env", "file"):
         try:
             return urls.read_source(source, server.entry["directory"])
         except ValueError as error:
-            raise PlatformError(f"{key}: {error}") from None
+            raise PlatformError(f"{key_in_file}: {error}") from None
     assert isinstance(server, Container)
-    return _read_from_container(key, name, server)
+    return _read_from_container(key_in_file, name, server)
 
 
-def _read_from_container(key: str, name: str, container: Container) -> str:
-    """Return the value of a container's variable, or of an option of its command if `name` is like `--password`.
+def _read_from_container(key_in_file: str, variable: str, container: Container) -> str:
+    """Return the value of a container's variable, or of an option of its command if it is like `--password`.
 
     As in the usual images, a variable that ends in `_FILE` names a file with the value.
     """
-    if name.startswith("--"):
-        if value := value_of_option(container.inspect(), name):
+    if variable.startswith("--"):
+        if value := value_of_option(container.inspect(), variable):
             return value
-        raise PlatformError(f"{key}: the command of {container.name} has no {name}; write env:VARIABLE or file:PATH")
+        raise PlatformError(
+            f"{key_in_file}: the command of {container.name} has no {variable}; write env:VARIABLE or file:PATH"
+        )
     variables = engine.environment_of(container.inspect())
-    if name not in variables:
-        raise PlatformError(f"{key}: {container.name} has no variable {name}; write env:VARIABLE or file:PATH")
-    if not name.endswith("_FILE"):
-        return variables[name]
+    if variable not in variables:
+        raise PlatformError(
+            f"{key_in_file}: {container.name} has no variable {variable}; write env:VARIABLE or file:PATH"
+        )
+    if not variable.endswith("_FILE"):
+        return variables[variable]
     try:
-        return container.content_of(variables[name])
+        return container.content_of(variables[variable])
     except CommandFailed:
-        raise PlatformError(f"{key}: the file in {name} cannot be read in {container.name}; write file:PATH") from None
+        raise PlatformError(
+            f"{key_in_file}: the file in {variable} cannot be read in {container.name}; write file:PATH"
+        ) from None
 
 
 def value_of_option(container: engine.Inspection, option: str) -> str:

@@ -47,11 +47,11 @@ def require_for_faults(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: 
     `ttl_s` is the longest time to live of the run's faults, and `kinds` are their names.
     """
     server_lines = _servers_and_commands(target)
-    file = target.state / "allowed.json"
+    consent_file = target.state / "allowed.json"
     beyond_basic = {fault for fault in kinds if not recording_traits.of_fault(fault).basic} - {FAILOVER}
     needed_faults = set() if target.parts.managed else beyond_basic
-    stored = _load_agreed_lines(file)
-    has_agreed_before = {*server_lines, *_fault_lines(needed_faults)} <= stored
+    agreed_before = _load_agreed_lines(consent_file)
+    has_agreed_before = {*server_lines, *_fault_lines(needed_faults)} <= agreed_before
     if has_agreed_before:
         require_for_requests(target.parts, target.state, yes)
         return
@@ -63,8 +63,8 @@ def require_for_faults(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: 
 
     _save_agreed_lines(target.state / _REQUESTS_FILE, requests)
     # Consent to other faults stays valid, unless the servers or commands have changed.
-    still_valid = stored if set(server_lines) <= stored else set()
-    _save_agreed_lines(file, {*still_valid, *server_lines, *_fault_lines(shown_faults)})
+    still_valid = agreed_before if set(server_lines) <= agreed_before else set()
+    _save_agreed_lines(consent_file, {*still_valid, *server_lines, *_fault_lines(shown_faults)})
 
 
 def _show_what_runs_do(target: HostsTarget, server_lines: list[str], needed_faults: set[str], ttl_s: float) -> set[str]:
@@ -94,14 +94,14 @@ def _show_what_runs_do(target: HostsTarget, server_lines: list[str], needed_faul
 def require_for_requests(parts: Parts, state: Path, yes: bool, cluster: str = "") -> None:
     """Raise PlatformError unless the user agrees to the requests that may write, or has agreed to them before."""
     requests = [f"{line}, in cluster {cluster}" if cluster else line for line in _writing_requests(parts)]
-    stored = _load_agreed_lines(state / _REQUESTS_FILE)
-    if set(requests) <= stored:
+    agreed_before = _load_agreed_lines(state / _REQUESTS_FILE)
+    if set(requests) <= agreed_before:
         return
     _show_requests(requests)
     _ask_user(yes)
     with suppress(OSError):  # a check in a cluster needs no state folder; without one, it asks again
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
-        _save_agreed_lines(state / _REQUESTS_FILE, {*stored, *requests})
+        _save_agreed_lines(state / _REQUESTS_FILE, {*agreed_before, *requests})
 
 
 def _writing_requests(parts: Parts) -> list[str]:

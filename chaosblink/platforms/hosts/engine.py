@@ -36,14 +36,14 @@ ROOTLESS = "{{.Host.Security.Rootless}}"
 
 
 def find_engine(entry: dict[str, Any]) -> dict[str, str]:
-    """Return `engine`, `ssh` and perhaps `engine_socket` for an entry: the program that answers, and where.
+    """Return the keys `engine`, `ssh` and perhaps `engine_socket` for an entry: the program that answers, and where.
 
     A fault is undone by a timer next to the engine. So a context that leads through ssh is followed to its machine.
     """
-    host = Host.of(entry)
+    host = Host.from_entry(entry)
     candidates = [entry["engine"]] if "engine" in entry else list(PROGRAMS)
     errors = []
-    answering = []
+    without_container = []
     with Shell(host) as shell:
         for candidate in candidates:
             if not shell.succeeds(f"command -v {candidate}"):
@@ -51,22 +51,22 @@ def find_engine(entry: dict[str, Any]) -> dict[str, str]:
             program = "podman" if candidate == "docker" and shell.succeeds(IS_PODMAN) else candidate
             try:
                 engine_host = _host_of_engine(shell, program)
-                socket_prefix = ""
-                # See whether the engine answers, unless it is on another machine, which would cost another login.
-                if engine_host.destination == host.destination:
-                    socket_prefix = _socket_variables(engine_host)
-                    shell.run(f"{socket_prefix}{program} ps --quiet")
+                # An engine on another machine is not tried now, because that would cost another login.
+                is_here = engine_host.destination == host.destination
+                socket_prefix = _socket_variables(engine_host) if is_here else ""
+                if is_here:
+                    shell.run(f"{socket_prefix}{program} ps --quiet")  # fails unless the engine answers
             except CommandFailed as error:
                 errors.append(str(error))
                 continue
-            keys = {"engine": program, "ssh": engine_host.destination}
+            engine_keys = {"engine": program, "ssh": engine_host.destination}
             if engine_host.engine_socket:
-                keys["engine_socket"] = engine_host.engine_socket
+                engine_keys["engine_socket"] = engine_host.engine_socket
             if shell.succeeds(socket_prefix + _test_for_first_container(program, entry)):
-                return keys
-            answering.append(keys)
-    if answering:
-        return answering[0]  # none has the container, which is reported when it is looked up
+                return engine_keys
+            without_container.append(engine_keys)
+    if without_container:
+        return without_container[0]  # the missing container is reported when it is looked up
     missing = f"{entry.get('engine', 'docker or podman')} is not installed on {host}"
     raise PlatformError(f"no container engine answers: {'; '.join(errors) or missing}")
 
@@ -94,8 +94,8 @@ def _host_of_engine(shell: Shell, program: str) -> Host:
             engine_host = _host_of_engine(as_caller, program)
             socket = engine_host.engine_socket if engine_host.destination else _engine_url(as_caller, program)
         return replace(shell.host, destination=engine_host.destination, engine_socket=socket)
-    endpoint = _engine_url(shell, program)
-    url = urlsplit(endpoint)
+    written_url = _engine_url(shell, program)
+    url = urlsplit(written_url)
     if url.hostname in (None, "localhost", "127.0.0.1", "::1"):
         return shell.host
     if url.scheme != "ssh":

@@ -40,15 +40,15 @@ class Lifelines(NamedTuple):
     openings: list[Opening]
     addresses: list[str]
     """The machine's own addresses that these use."""
-    inner: list[str]
+    inner_devices: list[str]
     """The bridges that lead only to its own containers and guests, and their ports."""
 
 
 class _Device(NamedTuple):
     name: str
     master: str
-    words: set[str]
-    """What `ip -d link` says about it, which includes its kind."""
+    kinds: set[str]
+    """Its types as `ip -d link` shows them, such as `veth` and `bridge_slave`."""
 
 
 class _Route(NamedTuple):
@@ -71,26 +71,29 @@ class _Machine:
         if not shell.succeeds("has ip && has ss"):
             raise PlatformError(f"isolate needs ip and ss on {shell.host}: install iproute2")
         self._sockets = {"tcp": parse_ss(self._run("ss -Htanp")), "udp": parse_ss(self._run("ss -Huanp"))}
-        self._links = {link.name: link for link in map(_parse_device, self._run("ip -d -o link show").splitlines())}
+        self._devices = {
+            device.name: device for device in map(_parse_device, self._run("ip -d -o link show").splitlines())
+        }
 
     def lifelines(self) -> Lifelines:
         """Start from the ssh connection (`$connection` is SSH_CONNECTION), add the disks, and then their tunnels."""
-        connection = self._run('echo "$connection"').split()
-        if len(connection) != 4:
+        ssh_connection = self._run('echo "$connection"').split()
+        if len(ssh_connection) != 4:
             raise PlatformError(f"{self._shell.host} does not set SSH_CONNECTION, so a partition might cut ssh")
-        client = SocketAddress(_bare_address(connection[0]), int(connection[1]))
-        server = SocketAddress(_bare_address(connection[2]), int(connection[3]))
+        client = SocketAddress(_bare_address(ssh_connection[0]), int(ssh_connection[1]))
+        server = SocketAddress(_bare_address(ssh_connection[2]), int(ssh_connection[3]))
 
         openings = {Opening("tcp", client.address, near=server.port)}
-        is_relayed = self._route(client.address).device == "lo"  # ssh arrives through a program on the machine itself
+        # ssh arrives through a program on the machine itself
+        is_relayed = self._route_to(client.address).device == "lo"
         if is_relayed:
             relay_sockets = [each for each in self._sockets["tcp"] if each.local == client]
-            openings = self._relay_connections(relay_sockets, "ssh")
+            openings = self._relay_openings(relay_sockets, "ssh")
         openings |= set(self._disk_openings())
-        for device in {self._route(each.address).device for each in openings if each.address}:
+        for device in {self._route_to(each.address).device for each in openings if each.address}:
             openings |= self._tunnel_openings(device)
 
-        routes = [self._route(each.address) for each in openings if each.address]
+        routes = [self._route_to(each.address) for each in openings if each.address]
         own_addresses = {server.address, *(route.source for route in routes), *self._local_addresses(openings)}
         inner = self._inner_devices(outer={route.device for route in routes})
         return Lifelines(sorted(openings), sorted(own_addresses - {""}), inner)
@@ -99,37 +102,39 @@ class _Machine:
         """Run a command on the machine, with the functions of scripts/network.sh."""
         return self._shell.run(f"{load_script('network')}\n{command} 2>/dev/null")
 
-    def _route(self, address: str) -> _Route:
+    def _route_to(self, address: str) -> _Route:
         """Return the device and the source address of packets to an address."""
         route = self._run(f'{shell_assignments(address=address)}{{ ip -o route get "$address" || :; }}')
         device = re.search(r" dev (\S+)", route)
         source = re.search(r" src (\S+)", route)
         return _Route(device[1] if device else "", source[1] if source else "")
 
-    def _relay_connections(self, ends: list[Socket], what: str) -> set[Opening]:
+    def _relay_openings(self, relay_sockets: list[Socket], traffic: str) -> set[Opening]:
         """Return the connections of the program on this machine that has these sockets, and passes their data on."""
-        pids = " ".join(str(pid) for each in ends for pid in each.pids)
-        return self._connections_of(self._run(f"with_ancestors {pids}"), what)
+        pids = " ".join(str(pid) for each in relay_sockets for pid in each.pids)
+        return self._openings_of_processes(self._run(f"with_ancestors {pids}"), traffic)
 
     def _tunnel_openings(self, device: str) -> set[Opening]:
         """Return what carries a tunnel's packets. The rules still cut the other traffic inside it."""
-        words = self._links[device].words if device in self._links else set()
-        if words & OTHER_TUNNELS:
+        kinds = self._devices[device].kinds if device in self._devices else set()
+        if kinds & OTHER_TUNNELS:
             raise self._cannot_tell(f"which packets carry the tunnel {device}")
-        if words & UDP_TUNNELS:  # the kernel's own sockets have no process
+        if kinds & UDP_TUNNELS:  # the kernel's own sockets have no process
             ports = {each.local.port for each in self._sockets["udp"] if not each.pids}
             openings = {Opening("udp", near=port) for port in ports}
-            if "wireguard" not in words:  # VXLAN and Geneve send from any port, to the same port on the other side
+            if "wireguard" not in kinds:  # VXLAN and Geneve send from any port, to the same port on the other side
                 openings |= {Opening("udp", far=port) for port in ports}
             return openings
-        if "tun" in words:
-            return self._connections_of(self._run(f'{shell_assignments(device=device)}holders_of "$device"'), device)
+        if "tun" in kinds:
+            return self._openings_of_processes(
+                self._run(f'{shell_assignments(device=device)}holders_of "$device"'), device
+            )
         return set()
 
-    def _connections_of(self, pids: str, what: str) -> set[Opening]:
+    def _openings_of_processes(self, pids: str, traffic: str) -> set[Opening]:
         """Return openings for these processes' UDP ports, and for their TCP connections with other machines.
 
-        `what` names the traffic that they carry, for the error if there are none.
+        `traffic` names what they carry, for the error if there are none.
         """
         carriers = {int(pid) for pid in pids.split()}
         udp_sockets = [each for each in self._sockets["udp"] if each.pids & carriers]
@@ -139,16 +144,16 @@ class _Machine:
             Opening("udp", near=each.local.port) for each in udp_sockets if not _is_loopback(each.local.address)
         }
         for each in tcp_sockets:
-            if not each.peer.address or self._route(each.peer.address).device == "lo":
+            if not each.peer.address or self._route_to(each.peer.address).device == "lo":
                 continue
             # Only the listening side's port is fixed, and stays the same if the connection is made again.
-            is_incoming = any(listener.takes(each.local) for listener in listeners)
+            is_incoming = any(listener.accepts(each.local) for listener in listeners)
             if is_incoming:
                 openings.add(Opening("tcp", each.peer.address, near=each.local.port))
             else:
                 openings.add(Opening("tcp", each.peer.address, far=each.peer.port))
         if not openings:
-            raise self._cannot_tell(f"which connections carry {what}, which passes through a program there")
+            raise self._cannot_tell(f"which connections carry {traffic}, which passes through a program there")
         return openings
 
     def _disk_openings(self) -> Iterator[Opening]:
@@ -162,13 +167,13 @@ class _Machine:
             # The disk's traffic passes through a local program, such as stunnel.
             relay_pids = [pid for each in self._sockets["tcp"] if each.local.port == port for pid in each.pids]
             if relay_pids:
-                yield from self._connections_of(" ".join(map(str, relay_pids)), "a disk")
+                yield from self._openings_of_processes(" ".join(map(str, relay_pids)), "a disk")
 
     def _mount_servers(self) -> Iterator[SocketAddress]:
         """Yield the servers of mounts. NFS before version 4 picks its ports freely, so it gets all."""
         for line in self._run("cat /proc/mounts").splitlines():
-            _, mount_point, file_system, written, *_ = line.split()
-            options = {name: value for name, _, value in (option.partition("=") for option in written.split(","))}
+            _, mount_point, file_system, option_list, *_ = line.split()
+            options = {name: value for name, _, value in (option.partition("=") for option in option_list.split(","))}
             if UNKNOWN_DISKS.fullmatch(file_system) or (file_system in DISK_PORTS and "addr" not in options):
                 raise self._cannot_tell(f"which connections the {file_system} mount {mount_point} needs")
             if file_system in DISK_PORTS:
@@ -204,9 +209,9 @@ class _Machine:
         defaults = self._run("{ ip route show default; ip -6 route show default || :; }")
         outer = outer | {*re.findall(r" dev (\S+)", defaults)}
         # A bridge also leads out if it has a port that belongs to no container (veth) or guest (tun).
-        outer |= {link.master for link in self._links.values() if not link.words & {"veth", "tun"}}
-        bridges = [name for name, link in self._links.items() if "bridge" in link.words and name not in outer]
-        return [*bridges, *(name for name, link in self._links.items() if link.master in bridges)]
+        outer |= {device.master for device in self._devices.values() if not device.kinds & {"veth", "tun"}}
+        bridges = [name for name, device in self._devices.items() if "bridge" in device.kinds and name not in outer]
+        return [*bridges, *(name for name, device in self._devices.items() if device.master in bridges)]
 
     def _cannot_tell(self, what: str) -> PlatformError:
         return PlatformError(f"isolate could harm {self._shell.host}, because the suite cannot tell {what}")

@@ -30,13 +30,20 @@ class Process(HostedServer):
     def functions(self) -> str:
         """Return the shell code that finds, starts and stops the server, through systemd or through its pid files."""
         if "unit" in self.entry:
-            of_supervisor = shell_assignments(unit=self._unit) + load_script("unit")
+            supervisor_functions = shell_assignments(unit=self._unit) + load_script("unit")
         else:
             words = {"start_words": self._command("start"), "stop_words": self._command("stop")}
-            of_supervisor = shell_assignments(pid_files="\n".join(self._pid_files), **words) + load_script("pid_file")
+            supervisor_functions = shell_assignments(pid_files="\n".join(self._pid_files), **words) + load_script(
+                "pid_file"
+            )
         # On this machine, the user's commands run in the platform file's folder.
         directory = "." if self.host.destination else self.entry["directory"]
-        return shell_assignments(directory=directory) + load_script("timer") + load_script("process") + of_supervisor
+        return (
+            shell_assignments(directory=directory)
+            + load_script("timer")
+            + load_script("process")
+            + supervisor_functions
+        )
 
     def locate(self) -> Location:
         address = self.written_address(PROCESSES)
@@ -84,8 +91,10 @@ class Process(HostedServer):
             return "there is no such unit; `systemctl list-units` shows the names"
         if self.shell.run("shown ActiveState") != "active":
             return ""
-        parts = " or ".join(each.removesuffix(".service") for each in self.shell.run("running_parts").split())
-        return f"it is active but has no process of its own, so write {parts or 'the unit of the server'} in `unit`"
+        server_units = " or ".join(each.removesuffix(".service") for each in self.shell.run("running_parts").split())
+        return (
+            f"it is active but has no process of its own, so write {server_units or 'the unit of the server'} in `unit`"
+        )
 
     def check_undo(self) -> None:
         """Raise PlatformError if the timer that undoes a fault, or the user's commands, could not run on the host."""
@@ -111,17 +120,17 @@ class Process(HostedServer):
 
     @property
     def _unit(self) -> str:
-        return self._with_name(self.entry["unit"]).removesuffix(".service") + ".service"
+        return self._fill_in_name(self.entry["unit"]).removesuffix(".service") + ".service"
 
     @property
     def _pid_files(self) -> list[str]:
         files = self.entry["pid_file"]
-        return [self._with_name(file) for file in ([files] if isinstance(files, str) else files)]
+        return [self._fill_in_name(file) for file in ([files] if isinstance(files, str) else files)]
 
     def _command(self, key: str) -> str:
-        return shlex.join(self._with_name(word) for word in shlex.split(self.entry.get(key, "")))
+        return shlex.join(self._fill_in_name(word) for word in shlex.split(self.entry.get(key, "")))
 
-    def _with_name(self, text: str) -> str:
+    def _fill_in_name(self, text: str) -> str:
         return text.replace("{name}", self.short_name)
 
 
@@ -130,7 +139,7 @@ class Machine(Process):
 
     @property
     def host(self) -> Host:
-        return Host.of(self.entry | {"ssh": self.name})
+        return Host.from_entry(self.entry | {"ssh": self.name})
 
     def locate(self) -> Location:
         """Return the address from the platform file, or else the one that ssh connects to."""

@@ -1,12 +1,12 @@
 """Finds the TCP connections by which servers reach each other, and tries them from inside their own networks.
 
-This proves that a partition outside a cluster works. A route is a connection that one server can open to another. An
-`SocketAddress` is an address with a port. `network` is a dictionary of shell variables from `HostedServer.network`,
-which say how the server's network is entered, and whether a partition `cuts` its whole machine or only its processes.
+This proves that a partition outside a cluster works. A route is a connection that one server can open to another.
+`network` is a dictionary of shell variables from `HostedServer.network`. They say how the server's network is entered,
+and whether a partition `cuts` its whole machine or only its processes.
 
 The commands are shell functions in scripts/network.sh. `knock` tries connections and prints those that work, and
-`connections` prints the state, near end and far end of each socket. A server's `port` is the one at which this machine
-reaches it, which may be a published one, and its `own_port` is the one on which it listens.
+`connections` prints the state, local end and remote end of each socket. A server's `port` is the one at which this
+machine reaches it, which may be a published one, and its `own_port` is the one on which it listens.
 """
 
 from __future__ import annotations
@@ -82,16 +82,20 @@ class NetworkView:
         return "id" in self.network and self.network["id"] == other.network.get("id")
 
     def connected_to(self) -> set[SocketAddress]:
-        """Return the far ends of the connections that were opened from its network; none while it is down."""
+        """Return the remote ends of the connections that were opened from its network; none while it is down."""
         with suppress(PlatformError):
             rows = self._socket_rows()
-            served = {_parse_end(near).port for state, near, _ in rows if state == LISTENING}
-            return {_parse_end(far) for _, near, far in rows if _parse_end(near).port not in served}
+            served = {_parse_proc_address(local).port for state, local, _ in rows if state == LISTENING}
+            return {
+                _parse_proc_address(remote)
+                for _, local, remote in rows
+                if _parse_proc_address(local).port not in served
+            }
         return set()
 
     def listening(self) -> set[int]:
         """Return the ports on which its network accepts connections."""
-        return {_parse_end(near).port for state, near, _ in self._socket_rows() if state == LISTENING}
+        return {_parse_proc_address(local).port for state, local, _ in self._socket_rows() if state == LISTENING}
 
     def _socket_rows(self) -> list[list[str]]:
         return [line.split() for line in self.server.in_network(self.network, "connections").splitlines()]
@@ -125,40 +129,42 @@ class Route(NamedTuple):
         return f"{self.source} reaches {self.to} at {self.end.address} port {self.end.port}"
 
 
-def direct_routes(source: NetworkView, to: NetworkView, connected: set[SocketAddress]) -> list[Route]:
+def direct_routes(source: NetworkView, destination: NetworkView, connected: set[SocketAddress]) -> list[Route]:
     """Return the routes that a server uses to reach another, as its connections show, and those that it could use."""
-    only_of_peer = to.addresses - source.addresses
-    used = sorted(end for end in connected if end.address in only_of_peer)
-    usual = list(_usual_ends(source, to)) if to.instance.port else []
-    ends = list(dict.fromkeys(usual + used))[:MAX_ROUTES]
-    return [Route(source.instance.name, to.instance.name, end) for end in ends]
+    destination_addresses = destination.addresses - source.addresses
+    used = sorted(end for end in connected if end.address in destination_addresses)
+    possible = list(_listening_addresses(source, destination)) if destination.instance.port else []
+    ends = list(dict.fromkeys(possible + used))[:MAX_ROUTES]
+    return [Route(source.instance.name, destination.instance.name, end) for end in ends]
 
 
 def published_routes(
-    source: NetworkView, to: NetworkView, connected: set[SocketAddress], others: list[Instance]
+    source: NetworkView, destination: NetworkView, connected: set[SocketAddress], others: list[Instance]
 ) -> list[Route]:
     """Return the routes by which a server uses the published port of a container, as the run's clients do."""
-    if not isinstance(to.server, Container):
+    if not isinstance(destination.server, Container):
         return []
-    port = to.instance.port
+    port = destination.instance.port
     is_only_user_of_port = not any(port in (each.port, each.own_port) for each in others)
 
     def leads_to_container(end: SocketAddress) -> bool:
-        if end.port != port or end.address in to.addresses:  # its own addresses are covered by `routes`
+        if end.port != port or end.address in destination.addresses:  # its own addresses are covered by `direct_routes`
             return False
         # If no other server has this port, any address outside the source must be one of the publishing machine.
-        return (is_only_user_of_port and _is_external_address(end.address)) or end.address == to.instance.address
+        if is_only_user_of_port and _is_external_address(end.address):
+            return True
+        return end.address == destination.instance.address
 
     ends = [end for end in connected if leads_to_container(end)]
     if isinstance(source.server, Container):  # its loopback is its own
         ends = [end for end in ends if _is_external_address(end.address)]
-    return [Route(source.instance.name, to.instance.name, end) for end in sorted(ends)]
+    return [Route(source.instance.name, destination.instance.name, end) for end in sorted(ends)]
 
 
 def connections_between(
     server: HostedServer, network: dict[str, str], peers: list[HostedServer]
 ) -> list[tuple[SocketAddress, SocketAddress]]:
-    """Return the near and the far end of each open connection between a server and its peers.
+    """Return the local and the remote end of each open connection between a server and its peers.
 
     A container is known by its addresses. A process shares them with other programs, and is known by its sockets.
     """
@@ -166,10 +172,10 @@ def connections_between(
         inspected = [each.inspect() for each in peers if isinstance(each, Container)]
         addresses = {address for each in inspected for address in network_values(each, *ADDRESS_KEYS)}
         connections = parse_established(server.in_network(network, "cat /proc/net/tcp*"))
-        return [(near, far) for near, far in connections if far.address in addresses]
-    of_server = _connections_of(server)
-    of_peers_reversed = {(far, near) for peer in peers for near, far in _connections_of(peer)}
-    return sorted(of_server & of_peers_reversed)
+        return [(local, remote) for local, remote in connections if remote.address in addresses]
+    server_connections = _connections_of(server)
+    reversed_peer_connections = {(remote, local) for peer in peers for local, remote in _connections_of(peer)}
+    return sorted(server_connections & reversed_peer_connections)
 
 
 def _connections_of(server: HostedServer) -> set[tuple[SocketAddress, SocketAddress]]:
@@ -178,22 +184,29 @@ def _connections_of(server: HostedServer) -> set[tuple[SocketAddress, SocketAddr
 
 
 def parse_established(table: str) -> list[tuple[SocketAddress, SocketAddress]]:
-    """Return the near and the far end of each open connection in the text of /proc/net/tcp and tcp6."""
-    rows = (line.split() for line in table.splitlines())  # number, near end, far end, state, ...
-    return [(_parse_end(row[1]), _parse_end(row[2])) for row in rows if row[3:4] == [ESTABLISHED]]
+    """Return the local and the remote end of each open connection in the text of /proc/net/tcp and tcp6."""
+    rows = (line.split() for line in table.splitlines())  # number, local end, remote end, state, ...
+    return [(_parse_proc_address(row[1]), _parse_proc_address(row[2])) for row in rows if row[3:4] == [ESTABLISHED]]
 
 
-def _usual_ends(source: NetworkView, to: NetworkView) -> Iterator[SocketAddress]:
-    """Yield where `source` would reach the server port of `to`, whether it is connected now or not."""
-    if isinstance(to.server, Container):
-        is_on_same_machine = to.server.host.destination == source.server.host.destination
+def _listening_addresses(source: NetworkView, destination: NetworkView) -> Iterator[SocketAddress]:
+    """Yield where `source` would reach the server port of `destination`, whether it is connected now or not."""
+    instance = destination.instance
+    ssh_destination = destination.server.host.destination  # empty for this machine
+    if isinstance(destination.server, Container):
+        is_on_same_machine = ssh_destination == source.server.host.destination
         if is_on_same_machine:
-            yield from (SocketAddress(address, to.instance.own_port) for address in sorted(to.addresses))
-    elif to.instance.address in to.addresses or (to.shares_network(source) and not to.server.host.destination):
-        yield SocketAddress(to.instance.address, to.instance.port)
-    else:  # this machine reaches it through a tunnel or NAT
-        own = [each for each in to.ordered_addresses if to.shares_network(source) or each not in source.addresses]
-        yield from (SocketAddress(address, to.instance.own_port) for address in own[:1])
+            yield from (SocketAddress(address, instance.own_port) for address in sorted(destination.addresses))
+        return
+    shares_network = destination.shares_network(source)
+    we_reach_it_directly = instance.address in destination.addresses or (shares_network and not ssh_destination)
+    if we_reach_it_directly:
+        yield SocketAddress(instance.address, instance.port)
+        return
+    # This machine reaches it through a tunnel or NAT, so the peers use another address than we do.
+    usable = [each for each in destination.ordered_addresses if shares_network or each not in source.addresses]
+    if usable:
+        yield SocketAddress(usable[0], instance.own_port)
 
 
 def _is_external_address(text: str) -> bool:
@@ -201,7 +214,7 @@ def _is_external_address(text: str) -> bool:
     return lifelines.is_address(text) and not ipaddress.ip_address(text).is_loopback
 
 
-def _parse_end(text: str) -> SocketAddress:
+def _parse_proc_address(text: str) -> SocketAddress:
     """Parse an end in /proc/net/tcp, which writes an address as words of 32 bits with the lowest byte first."""
     digits, _, port = text.partition(":")
     words = [int(digits[at : at + 8], 16) for at in range(0, len(digits), 8)]

@@ -1,8 +1,8 @@
 """Opens servers outside a cluster for a command that only reads: it takes no lock, keeps no state and needs no root.
 
 The servers come from the user's platform file, or were discovered by asking one server for its peers. `parts` has one
-entry for each kind of server. `_located` returns a server's name and address as the JSON of an `Instance`. A server
-that is down is no error here, because the command reports it as a finding.
+entry for each kind of server. `_locate_as_json` returns a server's name and address as the JSON of an `Instance`. A
+server that is down is no error here, because the command reports it as a finding.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from chaosblink.system.environment import drop_network_variables
 class _ReadOnly(HostsTarget):
     """The servers that the user's platform file names."""
 
-    def _located(self, name: str) -> dict[str, Any]:
+    def _locate_as_json(self, name: str) -> dict[str, Any]:
         """Find a machine in ssh's configuration without a login, so that a dead one is a finding and no delay."""
         component, server = self.servers[name]
         if not isinstance(server, Machine):
-            return super()._located(name)
+            return super()._locate_as_json(name)
         address, port = server.written_address(MACHINES) or (resolve_host(server.host.hostname()), server.entry["port"])
         instance = Instance(
             name,
@@ -47,7 +47,7 @@ class _ReadOnly(HostsTarget):
 class _Discovered(_ReadOnly):
     """Servers that their peers have named. We never log in to them, because the user has not allowed that."""
 
-    def _located(self, name: str) -> dict[str, Any]:
+    def _locate_as_json(self, name: str) -> dict[str, Any]:
         component, server = self.servers[name]
         host, port = split_address(self.parts[component].servers[server.name])
         address = host
@@ -73,7 +73,7 @@ def open_read_only(file: Path | None, parts: Parts, private: Path) -> Iterator[H
     }
     try:
         target_class = _ReadOnly if file else _Discovered
-        target = target_class.of(file or private, Parts(parts.content | without_sudo))
+        target = target_class.from_file(file or private, Parts(parts.content | without_sudo))
         target.keep_secrets_in(private)
         drop_network_variables()
         yield target

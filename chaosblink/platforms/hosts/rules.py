@@ -1,11 +1,11 @@
 """Builds the packet filter rules of network faults, as text for nft and iptables. The user's rules are not touched.
 
-A cut is the set of rules for one victim: a whole network, one server's sockets, or single connections. `near` is the
-victim's side of a packet and `far` the other side. A `token` identifies one fault in the names of its table and chains.
-scripts/firewall.sh loads the rules with `cut_off`.
+A cut is the set of rules for one victim: a whole network (`NetworkCut`), one server's sockets (`ProcessCut`), or single
+connections (`ConnectionCut`). Its `variables` go to scripts/firewall.sh, which loads the rules. Its `token` makes the
+names of its table and chains unique. The functions at the end build the simpler rules for pods, nodes and bridges.
 
-The run's clients are the experiment's load and probes, which a partition may spare. The generators below yield one
-line of the rules at a time.
+`near` is the victim's side of a packet, and `far` the other side. The clients are the experiment's load and probes,
+which a partition may spare. The generators yield one line of the rules at a time.
 """
 
 from __future__ import annotations
@@ -32,6 +32,9 @@ class Direction(NamedTuple):
 INBOUND = Direction("input", near="d", far="s")
 OUTBOUND = Direction("output", near="s", far="d")
 SSH = 22
+_BEFORE_CONNTRACK = -300
+_AFTER_CONNTRACK = -150
+"""Priorities of nft chains. A lower one runs earlier, and connection tracking has -200."""
 
 
 def directions(inbound: bool, outbound: bool) -> list[Direction]:
@@ -86,11 +89,11 @@ class NetworkCut:
     ssh_port: int = 0
     openings: Sequence[Opening] = ()
     """What else a machine needs; by default `ssh_port` stays open to all."""
-    inner: Sequence[str] = ()
+    inner_devices: Sequence[str] = ()
     """The devices that do not lead out of the machine."""
-    outer: Sequence[str] = ()
-    """The devices on which ARP and its IPv6 equivalent stop, except for the addresses in `announced`. It needs nft."""
-    announced: Sequence[str] = ()
+    outer_devices: Sequence[str] = ()
+    """The devices on which ARP and its IPv6 equivalent stop, except for `arp_addresses`. It needs nft."""
+    arp_addresses: Sequence[str] = ()
     for_proxies: Sequence[Opening] = ()
     """The packets of the user's proxies and applications that still pass, including their health checks."""
     percent: int = 100
@@ -100,28 +103,36 @@ class NetworkCut:
 
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
-        chains = {self._hook(direction): list(self._for_nft(direction)) for direction in self.directions}
+        chains = {self._hook(direction): list(self._nft_rules(direction)) for direction in self.directions}
         return {
-            "nft_rules": "\n".join([_nft_table(self.token, chains, priority=-300), *self._against_announcements()]),
-            "iptables_rules": "\n".join(self._for_iptables(4)),
-            "ip6tables_rules": "\n".join(self._for_iptables(6)),
+            "nft_rules": "\n".join(
+                [_nft_table(self.token, chains, priority=_BEFORE_CONNTRACK), *self._arp_blocking_table()]
+            ),
+            "iptables_rules": "\n".join(self._iptables_rules(4)),
+            "ip6tables_rules": "\n".join(self._iptables_rules(6)),
         }
 
-    def _hook(self, direction: Direction) -> str:
-        return MACHINE_HOOKS[direction.hook] if self.ssh_port else direction.hook
+    @property
+    def _is_machine(self) -> bool:
+        """Whether it cuts off a machine with its containers, and not a single container."""
+        return bool(self.ssh_port)
 
-    def _openings(self) -> list[Opening]:
+    def _hook(self, direction: Direction) -> str:
+        return MACHINE_HOOKS[direction.hook] if self._is_machine else direction.hook
+
+    def _all_openings(self) -> list[Opening]:
         """Return all packets that pass: those that a machine needs, the proxies' and the clients'."""
         for_machine = []
-        if self.ssh_port:
+        if self._is_machine:
             for_machine = [*(self.openings or [Opening("tcp", near=self.ssh_port)]), *DHCP]
         for_clients = [Opening("tcp", client, near=port) for client in self.clients for port in self.ports]
         return [*for_machine, *self.for_proxies, *for_clients]
 
-    def _for_nft(self, direction: Direction) -> Iterator[str]:
-        if self.ssh_port:
+    def _nft_rules(self, direction: Direction) -> Iterator[str]:
+        if self._is_machine:
             yield from (
-                f'{_device_keyword(direction)} "{_checked_device_name(one)}" accept' for one in ("lo", *self.inner)
+                f'{_device_keyword(direction)} "{_checked_device_name(one)}" accept'
+                for one in ("lo", *self.inner_devices)
             )
             yield "icmp type destination-unreachable icmp code frag-needed accept"
             # A tunnel's large packets arrive in fragments. Only the first has ports, and it decides for all.
@@ -130,41 +141,41 @@ class NetworkCut:
             # Spare loopback by address and not by device: a rootless engine delivers published ports through `lo`.
             yield from ("ip daddr 127.0.0.0/8 accept", "ip6 daddr ::1 accept")
         yield f"icmpv6 type {_nft_set(ESSENTIAL_ICMP6)} accept"
-        yield from (f"{each.for_nft(direction)} accept" for each in self._openings())
-        yield from _let_rest_pass(self.percent, direction)
+        yield from (f"{each.for_nft(direction)} accept" for each in self._all_openings())
+        yield from _rules_that_spare_the_rest(self.percent, direction)
         yield _drop_or_queue(self.queue)
 
-    def _against_announcements(self) -> Iterator[str]:
+    def _arp_blocking_table(self) -> Iterator[str]:
         """Yield the table that keeps the victim from claiming a floating address, as keepalived would."""
-        if not self.outer or OUTBOUND not in self.directions:
+        if not self.outer_devices or OUTBOUND not in self.directions:
             return
         yield f"table netdev chaosblink_{self.token} {{"
-        for number, device in enumerate(self.outer):
+        for number, device in enumerate(self.outer_devices):
             hook = f'type filter hook egress device "{_checked_device_name(device)}" priority 0; policy accept;'
             yield f"chain out{number} {{\n{hook}"
-            for address in (*self.announced, "fe80::/10"):
+            for address in (*self.arp_addresses, "fe80::/10"):
                 yield f"ip6 saddr {address} accept" if ":" in address else f"arp saddr ip {address} accept"
             yield from ("meta protocol arp drop", "icmpv6 type nd-neighbor-advert drop", "}")
         yield "}"
 
-    def _for_iptables(self, version: int) -> Iterator[str]:
-        yield "*mangle" if self.ssh_port else "*filter"
+    def _iptables_rules(self, version: int) -> Iterator[str]:
+        yield "*mangle" if self._is_machine else "*filter"
         for direction in self.directions:
             chain = f"chaosblink-{self.token}-{direction.hook.upper()}"
             yield f":{chain} - [0:0]"
-            yield from (f"-A {chain} {spared} -j RETURN" for spared in self._spared(direction, version))
+            yield from (f"-A {chain} {spared} -j RETURN" for spared in self._iptables_exceptions(direction, version))
             chance = f" -m statistic --mode random --probability {self.percent / 100}" if self.percent < 100 else ""
-            fate = f"CLASSIFY --set-class {self.queue}" if self.queue else "DROP"
-            yield f"-A {chain}{chance} -j {fate}"
+            iptables_target = f"CLASSIFY --set-class {self.queue}" if self.queue else "DROP"
+            yield f"-A {chain}{chance} -j {iptables_target}"
             yield f"-I {self._hook(direction).upper()} 1 -j {chain}"
         yield "COMMIT"
 
-    def _spared(self, direction: Direction, version: int) -> Iterator[str]:
+    def _iptables_exceptions(self, direction: Direction, version: int) -> Iterator[str]:
         """Yield the iptables options of the packets that pass, for IP version 4 or 6."""
-        if self.ssh_port:
+        if self._is_machine:
             yield from (
                 f"-{'i' if direction is INBOUND else 'o'} {_checked_device_name(device)}"
-                for device in ("lo", *self.inner)
+                for device in ("lo", *self.inner_devices)
             )
         else:
             yield "-d 127.0.0.0/8" if version == 4 else "-d ::1"
@@ -174,11 +185,11 @@ class NetworkCut:
             yield from ("-p icmp --icmp-type fragmentation-needed", "--fragment")
         else:
             yield from (f"-p ipv6-icmp --icmpv6-type {kind}" for kind in ESSENTIAL_ICMP6)
-        for each in self._openings():
+        for each in self._all_openings():
             if not each.address or ipaddress.ip_address(each.address).version == version:
                 yield each.for_iptables(direction)
                 is_client = each.address in self.clients or each in self.for_proxies
-                if self.inner and direction is OUTBOUND and is_client and each.near:
+                if self.inner_devices and direction is OUTBOUND and is_client and each.near:
                     # A container's answer gets its published port only after this table.
                     yield f"-d {each.address} -p tcp -m conntrack --ctdir REPLY --ctorigdstport {each.near}"
 
@@ -191,7 +202,7 @@ class Cgroup(NamedTuple):
     mount: str
     sockets: list[Socket]
 
-    def matched(self) -> str:
+    def nft_match(self) -> str:
         """Return the nft expression for the packets of sockets that were opened in the group."""
         known_to_nft = os.path.relpath(f"{self.mount}/{self.path}", "/sys/fs/cgroup")
         return f'socket cgroupv2 level {self.path.count("/") + 1} "{known_to_nft}"'
@@ -201,15 +212,15 @@ class Cgroup(NamedTuple):
 class ProcessCut:
     """Cuts off one server that shares its network with others.
 
-    The server still reaches itself. So do the processes of `friends`, and the addresses of `clients`.
+    The server still reaches itself. So do the processes of `client_groups`, and the addresses of `clients`.
     """
 
     token: str
     directions: list[Direction]
     server: Cgroup
-    friends: list[Cgroup]
+    client_groups: list[Cgroup]
     clients: list[str]
-    datagrams: Sequence[Socket] = ()
+    udp_sockets: Sequence[Socket] = ()
     """The server's UDP sockets."""
     percent: int = 100
     """The share of its packets that is dropped."""
@@ -220,32 +231,34 @@ class ProcessCut:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
         listeners = sorted({each.local for each in self.server.sockets if each.listens})
         # The local ends of the connections that the server has opened itself.
-        outgoing = {each.local for each in self.server.sockets if not any(one.takes(each.local) for one in listeners)}
-        mark = f"0x{self.token}"  # `_spared` sets it on the connections that may go on
+        outgoing = {each.local for each in self.server.sockets if not any(one.accepts(each.local) for one in listeners)}
+        mark = f"0x{self.token}"  # `_nft_exceptions` sets it on the connections that may go on
         chains = {
-            "input": [*self._spared(listeners, INBOUND), f"ct mark {mark} accept"],
-            "output": [*self._spared(listeners, OUTBOUND), f"ct mark {mark} accept"],
+            "input": [*self._nft_exceptions(listeners, INBOUND), f"ct mark {mark} accept"],
+            "output": [*self._nft_exceptions(listeners, OUTBOUND), f"ct mark {mark} accept"],
         }
         for direction in self.directions:
-            ends = [end.matched(direction.near) for end in (*listeners, *sorted(outgoing))]
-            ends += [each.local.matched(direction.near, "udp") for each in self.datagrams if each.local != each.peer]
-            ends.append(self.server.matched())  # the sockets that it opens from now on
-            chains[direction.hook] += _let_rest_pass(self.percent, direction)
-            chains[direction.hook] += [f"{each} {_drop_or_queue(self.queue)}" for each in ends]
-        return {"nft_rules": _nft_table(self.token, chains, priority=-150)}  # after connection tracking
+            matches = [end.nft_match(direction.near) for end in (*listeners, *sorted(outgoing))]
+            matches += [
+                each.local.nft_match(direction.near, "udp") for each in self.udp_sockets if each.local != each.peer
+            ]
+            matches.append(self.server.nft_match())  # the sockets that it opens from now on
+            chains[direction.hook] += _rules_that_spare_the_rest(self.percent, direction)
+            chains[direction.hook] += [f"{each} {_drop_or_queue(self.queue)}" for each in matches]
+        return {"nft_rules": _nft_table(self.token, chains, priority=_AFTER_CONNTRACK)}
 
-    def _spared(self, listeners: list[SocketAddress], direction: Direction) -> Iterator[str]:
-        """Yield the rules that let the server itself, its `friends` and the `clients` reach its listeners."""
+    def _nft_exceptions(self, listeners: list[SocketAddress], direction: Direction) -> Iterator[str]:
+        """Yield the rules that let the server itself, its `client_groups` and the `clients` reach its listeners."""
         for listener in listeners:
             for client in self.clients:
-                yield f"{ip_family(client)} {direction.far}addr {client} {listener.matched(direction.near)} accept"
-            for group in (self.server, *self.friends):
+                yield f"{ip_family(client)} {direction.far}addr {client} {listener.nft_match(direction.near)} accept"
+            for group in (self.server, *self.client_groups):
                 if direction is OUTBOUND:  # a new connection from the group gets the mark
-                    yield f"{listener.matched('d')} {group.matched()} ct mark set 0x{self.token}"
+                    yield f"{listener.nft_match('d')} {group.nft_match()} ct mark set 0x{self.token}"
                 # Connections that are older than the group are known by their source ports.
-                if ports := {each.local.port for each in group.sockets if listener.takes(each.peer)}:
-                    yield f"{listener.matched('d')} tcp sport {_nft_set(ports)} accept"
-                    yield f"{listener.matched('s')} tcp dport {_nft_set(ports)} accept"
+                if ports := {each.local.port for each in group.sockets if listener.accepts(each.peer)}:
+                    yield f"{listener.nft_match('d')} tcp sport {_nft_set(ports)} accept"
+                    yield f"{listener.nft_match('s')} tcp dport {_nft_set(ports)} accept"
 
 
 @dataclass(frozen=True, slots=True)
@@ -257,14 +270,14 @@ class ConnectionCut:
 
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
-        drops = [f"{near.matched('s')} {far.matched('d')} counter drop" for near, far in self.connections]
+        drops = [f"{near.nft_match('s')} {far.nft_match('d')} counter drop" for near, far in self.connections]
         return {
-            "nft_rules": _nft_table(self.token, {"output": drops}, priority=-300),
-            "iptables_rules": "\n".join(self._for_iptables("ip")),
-            "ip6tables_rules": "\n".join(self._for_iptables("ip6")),
+            "nft_rules": _nft_table(self.token, {"output": drops}, priority=_BEFORE_CONNTRACK),
+            "iptables_rules": "\n".join(self._iptables_rules("ip")),
+            "ip6tables_rules": "\n".join(self._iptables_rules("ip6")),
         }
 
-    def _for_iptables(self, family: str) -> Iterator[str]:
+    def _iptables_rules(self, family: str) -> Iterator[str]:
         chain = f"chaosblink-{self.token}-OUTPUT"
         yield from ("*filter", f":{chain} - [0:0]")
         for near, far in self.connections:
@@ -274,24 +287,24 @@ class ConnectionCut:
         yield from (f"-I OUTPUT 1 -j {chain}", "COMMIT")
 
 
-def pod_partition_table(chosen: list[Direction], spared: Sequence[str]) -> str:
+def pod_partition_table(cut_directions: list[Direction], spared: Sequence[str]) -> str:
     """Return the table that cuts off a pod, except from itself and from these addresses."""
     chains = {}
-    for direction in chosen:
+    for direction in cut_directions:
         accepted = [f"{ip_family(address)} {direction.far}addr {address} accept" for address in spared]
         chains[direction.hook] = [f"{_device_keyword(direction)} lo accept", *accepted, _drop_or_queue()]
-    return _nft_table("", chains, priority=-300)
+    return _nft_table("", chains, priority=_BEFORE_CONNTRACK)
 
 
-def uplink_partition_table(chosen: list[Direction], device: str) -> str:
+def uplink_partition_table(cut_directions: list[Direction], device: str) -> str:
     """Return the table that drops all packets on one device of a machine, including those of its containers."""
     chains = {
         MACHINE_HOOKS[direction.hook]: [
             f'{_device_keyword(direction)} "{_checked_device_name(device)}" {_drop_or_queue()}'
         ]
-        for direction in chosen
+        for direction in cut_directions
     }
-    return _nft_table("", chains, priority=-300)
+    return _nft_table("", chains, priority=_BEFORE_CONNTRACK)
 
 
 def bridge_drop_rule(direction: Direction, address: str, spared: str = "", percent: int = 100) -> str:
@@ -303,7 +316,7 @@ def bridge_drop_rule(direction: Direction, address: str, spared: str = "", perce
 
 def notrack_table(token: str, mark: int) -> str:
     """Return the table that keeps outgoing packets with this mark from connection tracking, and so from NAT."""
-    return _nft_table(token, {"output": [f"meta mark {mark:d} notrack"]}, priority=-301)  # just before the cuts
+    return _nft_table(token, {"output": [f"meta mark {mark:d} notrack"]}, priority=_BEFORE_CONNTRACK - 1)
 
 
 def _device_keyword(direction: Direction) -> str:
@@ -314,7 +327,7 @@ def _drop_or_queue(queue: str = "") -> str:
     return f'meta priority set "{queue}"' if queue else "counter drop"
 
 
-def _let_rest_pass(percent: int, direction: Direction) -> list[str]:
+def _rules_that_spare_the_rest(percent: int, direction: Direction) -> list[str]:
     """Return the rules that leave only this share of the packets to the rules after them.
 
     Outgoing datagrams all pass, because their sender would get EPERM, which no lossy link causes.
@@ -326,7 +339,7 @@ def _let_rest_pass(percent: int, direction: Direction) -> list[str]:
 def _nft_table(token: str, chains: dict[str, list[str]], priority: int) -> str:
     """Return an nft table with one chain of rules for each hook.
 
-    A lower `priority` runs earlier: connection tracking has -200, and NAT has -100 inbound and 100 outbound.
+    NAT has the priority -100 inbound and 100 outbound.
     """
     lines = [f"table inet {'_'.join(filter(None, ('chaosblink', token)))} {{"]
     for hook, rules in chains.items():

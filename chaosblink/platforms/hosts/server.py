@@ -60,7 +60,7 @@ class HostedServer:
     @property
     def host(self) -> Host:
         """The host on which commands act on the server."""
-        return Host.of(self.entry)
+        return Host.from_entry(self.entry)
 
     @property
     def short_name(self) -> str:
@@ -138,11 +138,11 @@ class HostedServer:
 
     def log(self, after: int) -> str:
         """Return the first MAX_FETCHED_BYTES bytes that the server has logged after that result of `log_end`."""
-        reader = f"output_since {after}"
+        read_command = f"output_since {after}"
         if self._log_file:
             start = after if self.log_end() >= after else 0  # a file that has shrunk was rotated
-            reader = f"inside tail -c +{start + 1} {shlex.quote(self._log_file)}"
-        return self.shell.run(f"{reader} 2>&1 | head -c {MAX_FETCHED_BYTES}")
+            read_command = f"inside tail -c +{start + 1} {shlex.quote(self._log_file)}"
+        return self.shell.run(f"{read_command} 2>&1 | head -c {MAX_FETCHED_BYTES}")
 
     @cached_property
     def _log_file(self) -> str:

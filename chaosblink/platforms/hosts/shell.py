@@ -52,7 +52,7 @@ class Host:
     """The socket of the container engine there, if the user has chosen another than the login's default."""
 
     @classmethod
-    def of(cls, entry: dict[str, Any]) -> Host:
+    def from_entry(cls, entry: dict[str, Any]) -> Host:
         """Return the host that an entry of a platform file names with `ssh`; without one, this machine."""
         return cls(
             destination=entry.get("ssh", ""),
@@ -102,7 +102,7 @@ class Shell:
         """Connect; PlatformError with the words of ssh or sudo if that fails."""
         self.host = host
         self._lock = threading.Lock()
-        self._end = f"end-{secrets.token_hex(8)}"
+        self._end_marker = f"end-{secrets.token_hex(8)}"
         """The marker that follows each command's output."""
         environment = {name: value for name, value in CALLERS_ENVIRONMENT.items() if not name.startswith("CHAOSBLINK_")}
         environment["PATH"] = os.environ.get("PATH", os.defpath)
@@ -119,7 +119,7 @@ class Shell:
                     env=environment,
                     start_new_session=True,  # Ctrl-C must not end the connection that undoes a fault
                 )
-                self._prepare()
+                self._set_up_environment()
         except FileNotFoundError as error:
             raise PlatformError(f"{error.filename} is not installed here, and {host} needs it") from None
 
@@ -135,7 +135,7 @@ class Shell:
 
     def run(self, command: str, within: float = COMMAND_TIMEOUT_S) -> str:
         """Return a command's output; Failed if it ends with an error, PlatformError if the connection is lost."""
-        return self._exchange(f"{{ {command}\n}} </dev/null 2>&1; printf '\\n%s %s\\n' {self._end} $?\n", within)
+        return self._exchange(f"{{ {command}\n}} </dev/null 2>&1; printf '\\n%s %s\\n' {self._end_marker} $?\n", within)
 
     def succeeds(self, command: str) -> bool:
         """Return whether a command ends without an error."""
@@ -148,9 +148,9 @@ class Shell:
     def enter(self, prefix: str) -> None:
         """Continue in the shell that `PREFIX sh` starts, such as one in a container; PlatformError if there is none."""
         # The inner shell prints the marker once it runs. If it cannot start, `exit` ends the outer one too.
-        greeting = shlex.quote(f"printf '\\n%s 0\\n' {self._end}; exec sh")
+        greeting = shlex.quote(f"printf '\\n%s 0\\n' {self._end_marker}; exec sh")
         self._exchange(f"{prefix} sh -c {greeting}; exit\n", COMMAND_TIMEOUT_S)
-        self._prepare()
+        self._set_up_environment()
 
     def close(self) -> None:
         """End the shell. What it has detached goes on."""
@@ -164,7 +164,7 @@ class Shell:
                 self._process.kill()
         self._process.stdout.close()
 
-    def _prepare(self) -> None:
+    def _set_up_environment(self) -> None:
         """Skip what a login prints, and find root's programs too."""
         self.run(f"{shell_assignments(**ENGLISH_UTF8)}export LC_ALL; PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin")
         if socket := self.host.engine_socket:
@@ -193,8 +193,8 @@ class Shell:
         assert self._process.stdout
         received = b""
         deadline = time.monotonic() + within
-        end = f"\n{self._end} ".encode()
-        while end not in received or not received.endswith(b"\n"):
+        marker_line = f"\n{self._end_marker} ".encode()
+        while marker_line not in received or not received.endswith(b"\n"):
             left_s = max(0.0, deadline - time.monotonic())
             readable, _, _ = select.select([self._process.stdout], [], [], left_s)
             if not readable:
@@ -202,7 +202,7 @@ class Shell:
             if not (more := self._process.stdout.read(2**16)):
                 raise PlatformError(self._why_lost(received.decode(errors="replace")))
             received += more
-        output, _, status = received.rpartition(end)
+        output, _, status = received.rpartition(marker_line)
         return output.decode(errors="replace").strip(), int(status.split()[0])
 
     def _why_lost(self, output: str) -> str:

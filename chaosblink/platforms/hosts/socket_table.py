@@ -13,14 +13,14 @@ class SocketAddress(NamedTuple):
     address: str
     port: int
 
-    def matched(self, side: str, protocol: str = "tcp") -> str:
+    def nft_match(self, side: str, protocol: str = "tcp") -> str:
         """Return the nft expression for packets that have this as their source (`s`) or destination (`d`)."""
         port = f"{protocol} {side}port {self.port}"
         if not self.address:
             return f"fib {side}addr type local {port}"
         return f"{ip_family(self.address)} {side}addr {self.address} {port}"
 
-    def takes(self, other: SocketAddress) -> bool:
+    def accepts(self, other: SocketAddress) -> bool:
         """Return whether this listener serves the other end."""
         return self.port == other.port and self.address in ("", other.address)
 

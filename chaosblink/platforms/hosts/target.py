@@ -1,8 +1,7 @@
 """The `Target` for a platform file whose servers are outside a cluster. The run and its clients stay on this machine.
 
-A platform file is the YAML file in which users describe their servers, with one entry for each component. An entry is a
-`Part`, and each of its servers is a `HostedServer`. Looking at them takes ssh logins, so the results are cached in JSON
-files that all processes of a run share. An `Instance` is a server's name and address.
+A platform file is the YAML in which users describe their servers. A `Part` is its entry for one component, such as
+`redis`. Each server is a `HostedServer`, which runs commands on its host, and an `Instance`, its name and address.
 
 "Other" servers are those under the file's key `servers`, such as proxies, whose product we do not know.
 """
@@ -38,6 +37,7 @@ from chaosblink.platforms.hosts.endpoint import Endpoint
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
 from chaosblink.platforms.hosts.server import HostedServer, Location
+from chaosblink.platforms.hosts.shared_cache import SharedCache
 from chaosblink.system.environment import PLATFORM_FILE_VARIABLE, drop_network_variables
 from chaosblink.system.redaction import MIN_SECRET_LENGTH, SECRET_VARIABLE_PATTERN
 from chaosblink.system.state import state_root, why_unwritable, write_private
@@ -50,8 +50,10 @@ SERVER_CLASSES: dict[str, type[HostedServer]] = {
 }
 BASIC_FAULTS = ("kill", "stop", "pause", "isolate")
 """The basic faults, about which each server is asked. All others build on these."""
+_LOG_END_UNKNOWN = -1
 T = TypeVar("T")
 _servers: dict[tuple[str, str], HostedServer] = {}
+"""The servers that this process has used, by name and entry."""
 
 
 class ComponentServer(NamedTuple):
@@ -79,7 +81,12 @@ def disconnect_all() -> None:
 
 
 class HostsTarget(FileTarget):
-    """Containers, machines and processes. What a run's first process finds out about them, the others read."""
+    """Containers, machines and processes.
+
+    A run's first process creates the target with `from_file`, and enters `in_use`. That locks the platform and writes a
+    summary, from which the run's child processes get their target with `reopened`. They share what each finds out about
+    the servers.
+    """
 
     kind = "hosts"
 
@@ -91,14 +98,14 @@ class HostsTarget(FileTarget):
         self.settings = without_header_values(content)
         self.parts = Parts(content)
         self._entries = entries
-        self._shared = state / "run"
+        self._run_folder = state / "run"
         self._private = state / "accounts"
         self._directory = next((entry.get("directory", "") for entry in entries.values()), "")
-        self._in_use = self._holds = False
-        self._cache: dict[str, Any] = {}
+        self._holds_lock = False
+        self._cache = SharedCache()
 
     @classmethod
-    def of(cls, file: Path, parts: Parts) -> HostsTarget:
+    def from_file(cls, file: Path, parts: Parts) -> HostsTarget:
         """Return the platform of a file. Its state belongs to the file's path, so that it outlasts changes."""
         path = file.resolve()
         entries = {}
@@ -113,7 +120,7 @@ class HostsTarget(FileTarget):
     def reopened(cls, summary: Path) -> HostsTarget:
         """Return the platform that a command has put `in_use`."""
         target = cls(state=summary.parents[1], **json.loads(summary.read_text(encoding="utf-8")))
-        target._in_use = True
+        target._cache.share_in(target._run_folder)
         return target
 
     def keep_secrets_in(self, folder: Path) -> None:
@@ -123,7 +130,7 @@ class HostsTarget(FileTarget):
     @property
     def secret_folders(self) -> tuple[Path, Path]:
         """The folders that `in_use` fills with the accounts, and with the platform file and its commands."""
-        return self._private, self._shared
+        return self._private, self._run_folder
 
     @contextmanager
     def in_use(self, files: Mapping[str, bytes]) -> Iterator[HostsTarget]:
@@ -135,7 +142,7 @@ class HostsTarget(FileTarget):
             raise PlatformError(f"the journal of faults cannot be written: {why}; name a folder in CHAOSBLINK_STATE")
         self.state.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self.hold():
-            for folder in (self._shared, self._private):
+            for folder in (self._run_folder, self._private):
                 shutil.rmtree(folder, ignore_errors=True)
                 folder.mkdir(mode=0o700)
             summary = {
@@ -145,15 +152,16 @@ class HostsTarget(FileTarget):
                 "entries": self._entries,
             }
             for name, content in {**files, SUMMARY_FILE: json.dumps(summary).encode()}.items():
-                (self._shared / name).parent.mkdir(parents=True, exist_ok=True)
-                write_private(self._shared / name, content)
+                (self._run_folder / name).parent.mkdir(parents=True, exist_ok=True)
+                write_private(self._run_folder / name, content)
             drop_network_variables()
-            self._in_use = self._holds = True
-            os.environ[PLATFORM_FILE_VARIABLE] = str(self._shared / SUMMARY_FILE)
+            self._cache.share_in(self._run_folder)
+            self._holds_lock = True
+            os.environ[PLATFORM_FILE_VARIABLE] = str(self._run_folder / SUMMARY_FILE)
             try:
                 yield self
             finally:
-                self._holds = False
+                self._holds_lock = False
                 del os.environ[PLATFORM_FILE_VARIABLE]
                 shutil.rmtree(self._private, ignore_errors=True)
                 disconnect_all()
@@ -161,10 +169,11 @@ class HostsTarget(FileTarget):
     @contextmanager
     def hold(self) -> Iterator[None]:
         """Keep other runs off the platform; the command that has put it `in_use` holds it already."""
-        with nullcontext() if self._holds else super().hold():
+        with nullcontext() if self._holds_lock else super().hold():
             yield
 
     def shares_cores(self) -> bool:
+        """Return whether any server runs on this machine, and so competes with our clients for CPU."""
         servers = (server for _, server in self.servers.values() if not isinstance(server, Endpoint))
         return any(not server.host.destination for server in servers)
 
@@ -176,12 +185,14 @@ class HostsTarget(FileTarget):
     def servers(self) -> dict[str, ComponentServer]:
         """The servers by instance name. If components share a server's name, the component's name comes first."""
         written = [(component, name) for component, part in self.parts.items() for name in part.servers]
-        uses = Counter(name.rpartition("@")[2] for _, name in written)
+        uses_of_name = Counter(name.rpartition("@")[2] for _, name in written)
         servers = {}
         for component, name in written:
             server = server_of(name, self._entries[component] | {"port": self.parts[component].port_of(name)})
             short = server.short_name
-            instance_name = short if uses[short] == 1 else f"{component.removeprefix(OTHER_SERVER_PREFIX)}-{short}"
+            instance_name = (
+                short if uses_of_name[short] == 1 else f"{component.removeprefix(OTHER_SERVER_PREFIX)}-{short}"
+            )
             servers[instance_name] = ComponentServer(component, server)
         if len(servers) < len(written):
             raise PlatformError("the platform file names one machine twice in an entry; use aliases from ssh's config")
@@ -192,13 +203,13 @@ class HostsTarget(FileTarget):
         return self.servers[instance.name].server
 
     def instances(self, component: str | None = None) -> list[Instance]:
-        located = self._cached("instances", lambda: self._ask_each_server(self._located))
+        located = self._cache.get_or_find("instances", lambda: self._ask_each_server(self._locate_as_json))
         return [Instance(**each) for each in located.values() if component in (None, each["component"])]
 
     def check_found(self, for_faults: bool = True) -> None:
         """Raise PlatformError unless every server runs, and the file's ways to find it and to start it work."""
-        lives = self._ask_each_server(lambda name: self.servers[name].server.lifetime())
-        stopped = [self.servers[name].server for name, life in lives.items() if not life]
+        lifetimes = self._ask_each_server(lambda name: self.servers[name].server.lifetime())
+        stopped = [self.servers[name].server for name, lifetime in lifetimes.items() if not lifetime]
         if stopped:
             down = [server.describe().partition(";")[0] for server in stopped]  # without their commands
             hints = (server.why_down() for server in stopped)
@@ -209,17 +220,19 @@ class HostsTarget(FileTarget):
 
     def relocate(self, name: str) -> None:
         """Look again where an instance is, because a container may get another address when it starts."""
-        if name in self.servers and (known := self._from_cache("instances")):
-            instance = self._located(name)
+        if name in self.servers and (known := self._cache.get("instances")):
+            instance = self._locate_as_json(name)
             if instance["address"]:  # a stopped container has none, which clients would take for this machine
-                self._to_cache("instances", known | {name: instance})
+                self._cache.put("instances", known | {name: instance})
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
-        life = self.server(instance).lifetime()
-        return life and replace(life, pid=0)  # the pid may belong to another machine
+        lifetime = self.server(instance).lifetime()
+        if lifetime is None:
+            return None
+        return replace(lifetime, pid=0)  # the pid may belong to another machine
 
     def services(self) -> Services:
-        return self.use_services(self._cached("services", self._services))
+        return self.use_services(self._cache.get_or_find("services", self._look_up_all_services))
 
     def lacks(self, component: str) -> list[str]:
         """Return a line if the file has no such component, or for each server that its `ready` command rejects."""
@@ -240,13 +253,14 @@ class HostsTarget(FileTarget):
         return True
 
     def cannot(self, fault: str) -> str:
+        """Return why the platform does not allow a fault; empty if it does."""
         if self.parts.managed:
-            return self._refusal(fault)
+            return self._why_servers_refuse(fault)
         if fault == "switchover":
             return ""
         if fault not in BASIC_FAULTS:
             return f"{fault} is not possible outside a cluster"
-        return self._cached(f"cannot-{fault}", lambda: self._refusal(fault))
+        return self._cache.get_or_find(f"cannot-{fault}", lambda: self._why_servers_refuse(fault))
 
     def cannot_hit(self, name: str, fault: str) -> str:
         """Return why a server of the file's `servers` does not allow a fault; empty if it does, or for a product's.
@@ -272,25 +286,26 @@ class HostsTarget(FileTarget):
         """Return how an instance is cut off: the variables of `HostedServer.network`, and a machine's `id`."""
         if name not in self._product_servers:
             all_servers = [server for _, server in self.servers.values()]
-            return self._cached(
+            return self._cache.get_or_find(
                 f"network-{name}", lambda: other_servers.partition_variables(self.servers[name].server, all_servers)
             )
-        return self._cached("networks", self._networks)[name]
+        return self._cache.get_or_find("networks", self._find_networks)[name]
 
     def output_of(self, instance: Instance, words: list[str], within: float) -> str:
         """Run a command in the container or on the machine of an instance."""
         return self.server(instance).output_of(words, within)
 
     def log_end(self, instance: Instance) -> float:
+        """Return the position at which a server's log ends now. `log` later reads from there."""
         with suppress(PlatformError, ValueError):
             if self.parts[instance.component].log and not self.parts.managed:
                 return self.server(instance).log_end()
-        return -1
+        return _LOG_END_UNKNOWN
 
     def _raw_log(self, instance: Instance, after: float) -> str:
         if self.parts.managed:
             return ""
-        if after < 0:
+        if after == _LOG_END_UNKNOWN:
             raise PlatformError("its end was not found when the round began; check the entry's `log` and `sudo`")
         return self.server(instance).log(int(after))
 
@@ -303,7 +318,7 @@ class HostsTarget(FileTarget):
             if re.search(f"(?i){SECRET_VARIABLE_PATTERN}", name) and len(value) >= MIN_SECRET_LENGTH
         ]
 
-    def _located(self, name: str) -> dict[str, Any]:
+    def _locate_as_json(self, name: str) -> dict[str, Any]:
         """Return a server's `Instance` as JSON."""
         component, server = self.servers[name]
         address, port, known_as = Location("", 0) if is_other_server(component) else server.locate()
@@ -314,10 +329,11 @@ class HostsTarget(FileTarget):
         instance = Instance(name, component, ordinal=0, address=address, port=port, node=node)
         return asdict(replace(instance, known_as=",".join(known_as), own_port=server.entry["port"]))
 
-    def _services(self) -> dict[str, Any]:
+    def _look_up_all_services(self) -> dict[str, Any]:
         return self.look_up_services(self._service_of)
 
     def _service_of(self, part: Part) -> Service:
+        """Return how clients connect to an entry's servers. The first of them provides a container's secrets."""
         first = next(server for component, server in self.servers.values() if component == part.component)
         service = accounts.service_of(part, first, self._private)
         if part.place != MANAGED_ENDPOINT and part.product.checks_names(service):
@@ -327,19 +343,22 @@ class HostsTarget(FileTarget):
     def _certified_names(self, store: Part) -> Iterator[str]:
         """Yield the names that a store's TLS certificates may carry. An address that came from DNS is not trusted."""
         yield from (host for host, _ in store.entrances)
-        for one in self.instances():
-            if not is_other_server(one.component) and components.store_served_by(one.component) == store.component:
-                server = self.server(one)
-                yield from one.known_as.split(",")
-                if written := self.parts[one.component].servers[server.name]:
+        for instance in self.instances():
+            if (
+                not is_other_server(instance.component)
+                and components.store_served_by(instance.component) == store.component
+            ):
+                server = self.server(instance)
+                yield from instance.known_as.split(",")
+                if written := self.parts[instance.component].servers[server.name]:
                     yield split_hosts(written)[0][0]
                 else:
-                    yield one.address if isinstance(server, Container) else server.host.hostname()
+                    yield instance.address if isinstance(server, Container) else server.host.hostname()
 
     def _header_secret(self, key: str, source: str) -> str:
         return accounts.read_secret_of_any_server(key, source, [server for _, server in self.servers.values()])
 
-    def _refusal(self, fault: str) -> str:
+    def _why_servers_refuse(self, fault: str) -> str:
         """Return why one of the products' servers does not allow a basic fault; empty if all do."""
         reasons = self._ask_each_server(lambda name: self.servers[name].server.cannot(fault), self._product_servers)
         if why := next(filter(None, reasons.values()), ""):
@@ -351,15 +370,20 @@ class HostsTarget(FileTarget):
             return str(error)
         return ""
 
-    def _networks(self) -> dict[str, dict[str, str]]:
+    def _find_networks(self) -> dict[str, dict[str, str]]:
         """Return how each product's server is cut off. Its whole machine is, unless a peer or this run is on it."""
         networks = self._ask_each_server(lambda name: self.servers[name].server.network(), self._product_servers)
-        sharing = Counter((self.servers[name].component, network.get("id")) for name, network in networks.items())
+        servers_per_network = Counter(
+            (self.servers[name].component, network.get("id")) for name, network in networks.items()
+        )
         for name, (component, server) in self.servers.items():
             if name in networks and isinstance(server, Process):
-                alone = networks[name]["id"] != own_network_id() and sharing[component, networks[name]["id"]] == 1
-                networks[name]["cuts"] = "machine" if alone else "processes"
-                if not alone:
+                has_own_machine = (
+                    networks[name]["id"] != own_network_id()
+                    and servers_per_network[component, networks[name]["id"]] == 1
+                )
+                networks[name]["cuts"] = "machine" if has_own_machine else "processes"
+                if not has_own_machine:
                     server.check_process_cut(networks[name]["tool"])
         self._ask_each_server(
             lambda name: reach.check_partition_possible(self.servers[name].server, networks[name]),
@@ -377,21 +401,3 @@ class HostsTarget(FileTarget):
         names = list(self.servers) if only is None else only
         with ThreadPoolExecutor() as pool:
             return dict(zip(names, pool.map(ask, names), strict=True))
-
-    def _cached(self, key: str, find: Callable[[], T]) -> T:
-        """Return a value that any process of the run has stored, or else find and store it."""
-        if (known := self._from_cache(key)) is None:
-            known = find()
-            self._to_cache(key, known)
-        return known
-
-    def _from_cache(self, key: str) -> Any:
-        file = self._shared / f"known-{key}.json"
-        return json.loads(file.read_text(encoding="utf-8")) if self._in_use and file.exists() else self._cache.get(key)
-
-    def _to_cache(self, key: str, value: Any) -> None:
-        self._cache[key] = value
-        if self._in_use:
-            draft = self._shared / f"draft-{os.getpid()}-{id(value)}"
-            write_private(draft, json.dumps(value).encode())
-            draft.replace(self._shared / f"known-{key}.json")

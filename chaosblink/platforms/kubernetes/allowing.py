@@ -113,13 +113,13 @@ def _restore(api: Api, before: list[tuple[Json, Json | None]], unlabelled: list[
         except PlatformError:
             if _may_have_chaos_label(api, name):
                 restored = False
-    for manifest, earlier in reversed(before):
+    for manifest, previous_state in reversed(before):
         try:
-            if earlier is not None:
+            if previous_state is not None:
                 # Apply the earlier values of the fields that we set. The earlier metadata has a stale version.
                 identity = {key: manifest[key] for key in ("apiVersion", "kind", "metadata")}
-                our_fields = (manifest.keys() & earlier.keys()) - {"metadata"}
-                applier.apply([identity | {key: earlier[key] for key in our_fields}])
+                our_fields = (manifest.keys() & previous_state.keys()) - {"metadata"}
+                applier.apply([identity | {key: previous_state[key] for key in our_fields}])
             elif get_if_exists(api, manifest):
                 applier.remove([manifest])
         except PlatformError:

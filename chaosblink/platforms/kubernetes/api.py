@@ -26,7 +26,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT_VARIABLE, TARGET_VARIABLE
 from chaosblink.platforms.kubernetes import kubeconfig, names
 
-PATIENCE = (3.0, 15.0)
+TIMEOUTS_S = (3.0, 15.0)
 """Timeouts in seconds for connecting and for an answer."""
 WATCH_S = 10
 """Seconds that one watch lasts. If the API dies without closing it, a change may be noticed this much later."""
@@ -112,7 +112,7 @@ class Api:
         self.configuration = configuration
         self.throttled_s = THROTTLED_S
         self.client = client.ApiClient(configuration)
-        self._kinds: dict[str, dict[str, Json]] = {}
+        self._resources_by_group: dict[str, dict[str, Json]] = {}
         """A cache of the API's discovery: by the path of an API group, the resource of each kind."""
         if configuration.verify_ssl and configuration.ssl_ca_cert:
             with translating_errors(f"the certificates for cluster {cluster} cannot be used"):
@@ -135,7 +135,7 @@ class Api:
         """Return the JSON answer; `what` completes "no permission to ...", `query` is for the URL (labelSelector)."""
         content = "" if body is None else json.dumps(body)
         content_type = patch if method == "PATCH" else "application/json"
-        _, answer_s = PATIENCE
+        _, answer_s = TIMEOUTS_S
         answer = self.retry_while_throttled(
             lambda: self._request(what, path, query, answer_s, method, content_type, content)
         )
@@ -155,21 +155,21 @@ class Api:
         has_lasted = time.monotonic() - began >= WATCH_S / 2  # a proxy may end a watch at once, which proves nothing
         return not changed and has_lasted
 
-    def path_of(self, body: Json) -> str:
+    def path_of(self, manifest: Json) -> str:
         """Return the path of an object from its manifest; Missing if the cluster does not know the kind."""
-        version = body["apiVersion"]
-        kind = body["kind"]
-        metadata = body["metadata"]
-        root = CORE if version == "v1" else f"/apis/{version}"
-        if root not in self._kinds:
-            served = self.ask(f"list the kinds of {version}", root)["resources"]
+        version = manifest["apiVersion"]
+        kind = manifest["kind"]
+        metadata = manifest["metadata"]
+        group_path = CORE if version == "v1" else f"/apis/{version}"
+        if group_path not in self._resources_by_group:
+            served = self.ask(f"list the kinds of {version}", group_path)["resources"]
             # A name with a slash is a subresource, such as `pods/log`.
-            self._kinds[root] = {each["kind"]: each for each in served if "/" not in each["name"]}
-        if kind not in self._kinds[root]:
+            self._resources_by_group[group_path] = {each["kind"]: each for each in served if "/" not in each["name"]}
+        if kind not in self._resources_by_group[group_path]:
             raise NotFound(f"cluster {self.cluster} has no kind {kind} of {version}")
-        resource = self._kinds[root][kind]
+        resource = self._resources_by_group[group_path][kind]
         scope = f"/namespaces/{metadata.get('namespace', 'default')}" if resource["namespaced"] else ""
-        return f"{root}{scope}/{resource['name']}/{metadata['name']}"
+        return f"{group_path}{scope}/{resource['name']}/{metadata['name']}"
 
     def retry_while_throttled(self, request: Callable[[], T]) -> T:
         """Repeat a request for as long as the API throttles it. The API has not acted on such a request."""
@@ -191,13 +191,14 @@ class Api:
         body: str = "",
     ) -> urllib3.BaseHTTPResponse:
         """Send one request, and return the answer before its body is read; PlatformError unless it succeeds."""
+        connect_s, _ = TIMEOUTS_S
         with translating_errors(f"cluster {self.cluster} cannot be reached"):
             answer: urllib3.BaseHTTPResponse = self.client.rest_client.pool_manager.request(
                 method,
                 self.configuration.host + (f"{path}?{urlencode(query)}" if query else path),
                 body=body or None,
                 headers={"Accept": "application/json, */*", "Content-Type": content_type, **self.credentials()},
-                timeout=urllib3.Timeout(connect=PATIENCE[0], read=within),
+                timeout=urllib3.Timeout(connect=connect_s, read=within),
                 preload_content=False,
             )
             if answer.status == 429 and (after_s := parse_retry_after(answer.headers.get("Retry-After"))):
@@ -207,7 +208,7 @@ class Api:
                     f"cluster {self.cluster} did not {what}: it answered with a web page, probably from a proxy"
                 )
             if answer.status >= 300:
-                raise self._refusal(what, answer.status, _message_of(answer))
+                raise self._error_for_status(what, answer.status, _message_of(answer))
         return answer
 
     def namespace(self, name: str) -> Json:
@@ -262,7 +263,7 @@ class Api:
             for line in answer:
                 yield line.removesuffix(b"\n").decode(errors="replace")
 
-    def _refusal(self, what: str, status: int, message: str) -> PlatformError:
+    def _error_for_status(self, what: str, status: int, message: str) -> PlatformError:
         """Return the exception for an HTTP status."""
         if status == 404:
             return NotFound(f"cluster {self.cluster}: nothing found when trying to {what}")

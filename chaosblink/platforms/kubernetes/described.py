@@ -1,10 +1,8 @@
-"""The `Target` for a platform file whose servers are pods, and the checks that the cluster has what the file names.
+"""The `Target` for a platform file whose servers are pods. It is used inside the run's own pod.
 
-A platform file is the YAML file in which users describe their servers, with one entry for each component. An entry is a
-`Part`. It names a namespace, a label selector for its pods, a Service, and the Secrets with the clients' account. A
-`Member` is a server with its pod. `part.written` is what the user wrote, and `part.product` is what the product
-declares about its account. The file's `paths` are HTTP requests to the user's own application. An agent is our pod on
-each node, which injects faults.
+A platform file is the YAML in which users describe their servers. A `Part` is its entry for one component, such as
+`redis`, with a namespace, a label selector, a Service and Secrets. A `Member` is a server with its pod. An agent is our
+pod on each node, which injects faults.
 """
 
 from __future__ import annotations
@@ -78,7 +76,7 @@ class DescribedTarget(KubernetesTarget, FileTarget):
         self._agents = {}
 
     @classmethod
-    def of(cls, api: Api, name: str, file: Path) -> DescribedTarget:
+    def from_file(cls, api: Api, name: str, file: Path) -> DescribedTarget:
         """Return the platform of the file that came with this pod."""
         state = names.VOLUME_PATH / "described"  # on the persistent volume
         private = Path(tempfile.gettempdir()) / "accounts"
@@ -107,11 +105,17 @@ class DescribedTarget(KubernetesTarget, FileTarget):
         """Return a line for each of a component's servers that is missing or not ready."""
         if component not in self.parts:
             return [self.why_absent(component)]
-        pods = [each for each in self._listing.members() if each.instance.component == component]
-        staying = [each for each in pods if each.pod and "deletionTimestamp" not in each.pod["metadata"]]
-        lines = [f"{each.instance.name} is not ready" for each in staying if each.pod and not is_pod_ready(each.pod)]
+        members = [each for each in self._listing.members() if each.instance.component == component]
+        not_terminating = [each for each in members if each.pod and "deletionTimestamp" not in each.pod["metadata"]]
+        lines = [
+            f"{each.instance.name} is not ready" for each in not_terminating if each.pod and not is_pod_ready(each.pod)
+        ]
         wanted = self.copies[component]
-        return lines if len(staying) >= wanted else [*lines, f"only {len(staying)} of {wanted} servers run"]
+        return (
+            lines
+            if len(not_terminating) >= wanted
+            else [*lines, f"only {len(not_terminating)} of {wanted} servers run"]
+        )
 
     @property
     def advice(self) -> PlaceAdvice:
@@ -138,6 +142,7 @@ class DescribedTarget(KubernetesTarget, FileTarget):
         return dict(json.loads(file.read_text()))
 
     def _service(self, part: Part) -> Service:
+        """Return how clients connect to an entry's servers, and write its secrets to private files."""
         values = read_account(self.api, part)
         address = service_address(self.api, part) if part.service else ("", 0)
         return part.for_clients(values, address, f"{part.service_name}.{part.namespace}.svc", self._private)
@@ -149,6 +154,7 @@ class DescribedTarget(KubernetesTarget, FileTarget):
         return self._pod_log(instance, after, limitBytes=logs.MAX_FETCHED_BYTES, timestamps="true")
 
     def _warnings(self, component: str) -> list[str]:
+        """Return a line if a component's Service would keep sending clients to a dead pod."""
         part = self.parts[component]
         if part.service and service_spec(self.api, part).get("publishNotReadyAddresses"):
             return [f"{component}: the Service {part.service_name} {DEAD_PODS_ADVICE}"]
@@ -168,4 +174,6 @@ class DescribedTarget(KubernetesTarget, FileTarget):
 
 def open_cluster(name: str) -> KubernetesTarget:
     """Return the platform of the file that came with this pod; the user's own command has checked the rights."""
-    return open_or_reuse(name, lambda api: DescribedTarget.of(api, name, Path(os.environ[PLATFORM_FILE_VARIABLE])))
+    return open_or_reuse(
+        name, lambda api: DescribedTarget.from_file(api, name, Path(os.environ[PLATFORM_FILE_VARIABLE]))
+    )

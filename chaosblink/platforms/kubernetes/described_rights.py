@@ -62,13 +62,15 @@ def needed_objects(api: Api, parts: Parts, image: str, pull_secret: str = "", al
         drainable_nodes = []
     elif not drainable_nodes:
         raise PlatformError("every node is reserved for the suite, so none can be drained: leave out --also drain")
-    tls, certificate = agent_certificates.as_secrets()
-    namespace, *suite = render("suite", image=image, certificate=certificate, openshift=api.is_openshift())
-    in_our_namespace = [each for each in suite if each["metadata"].get("namespace") == names.NAMESPACE]
-    for_pulling = agent_placement.add_pull_secret(api, pull_secret, in_our_namespace) if pull_secret else []
+    tls_secrets, certificate_digest = agent_certificates.as_secrets()
+    our_namespace, *suite_objects = render(
+        "suite", image=image, certificate=certificate_digest, openshift=api.is_openshift()
+    )
+    in_our_namespace = [each for each in suite_objects if each["metadata"].get("namespace") == names.NAMESPACE]
+    pull_objects = agent_placement.add_pull_secret(api, pull_secret, in_our_namespace) if pull_secret else []
     _place_agents(api, parts, agent_placement.daemon_set(in_our_namespace))
     if drainable_nodes:  # add the admission policy that lets a run change nothing of a node but its cordon
-        in_our_namespace += [each for each in suite if each["metadata"]["name"] == "chaosblink-run-nodes"]
+        in_our_namespace += [each for each in suite_objects if each["metadata"]["name"] == "chaosblink-run-nodes"]
     logged = [part.namespace for part in parts.values() if part.log]
     roles = render(
         "described",
@@ -78,20 +80,20 @@ def needed_objects(api: Api, parts: Parts, image: str, pull_secret: str = "", al
         logged=logged,  # the namespaces whose logs a run may read
         entered=_namespaces_with_exec(parts),
     )
-    return [namespace, *tls, *for_pulling, *in_our_namespace, *roles]
+    return [our_namespace, *tls_secrets, *pull_objects, *in_our_namespace, *roles]
 
 
 def _place_agents(api: Api, parts: Parts, agents: Json) -> None:
     """Confine the agents to the nodes of the file's servers, but keep those that an earlier `allow` installed."""
     nodes = {member.instance.node for part in parts.values() for member in file_objects.selected_members(api, part)}
-    earlier = get_if_exists(api, agents)
-    if earlier is None:
+    installed = get_if_exists(api, agents)
+    if installed is None:
         agent_placement.confine_to_nodes(agents, nodes)
-    elif earlier_nodes := agent_placement.nodes_of(earlier):
-        agent_placement.confine_to_nodes(agents, nodes | set(earlier_nodes))
-    elif not earlier.get("status", {}).get("numberReady"):  # they were meant for all nodes, but none runs
+    elif installed_nodes := agent_placement.nodes_of(installed):
+        agent_placement.confine_to_nodes(agents, nodes | set(installed_nodes))
+    elif not installed.get("status", {}).get("numberReady"):  # they were meant for all nodes, but none runs
         agent_placement.confine_to_nodes(agents, nodes)
-    elif "priorityClassName" not in agent_placement.pod_spec(earlier):  # they stay on all nodes, with their priority
+    elif "priorityClassName" not in agent_placement.pod_spec(installed):  # they stay on all nodes, with their priority
         del agent_placement.pod_spec(agents)["priorityClassName"]
 
 
@@ -130,24 +132,26 @@ def require_allowed(api: Api, parts: Parts, options: str) -> list[str]:
 
     `options` are the user's command-line options for the cluster and the file, which the error message repeats.
     """
-    also = set(traits.required_rights().values())
-    for namespace, named in _used_objects(parts).items():
+    extra_rights = set(traits.required_rights().values())
+    for namespace, used_objects in _used_objects(parts).items():
         try:
             allowed = api.namespace(namespace)["metadata"].get("labels", {}).get(names.CHAOS_LABEL) == names.ALLOWED
             role = api.ask(f"get role {ROLE}", f"{RBAC}/namespaces/{namespace}/roles/{ROLE}")
         except NotFound:
             allowed = False
             role = {"rules": []}
-        also &= set(role.get("metadata", {}).get("annotations", {}).get(ALSO_ANNOTATION, "").split())
-        granted = {rule["resources"][0]: rule.get("resourceNames", []) for rule in role["rules"]}
-        lacks_exec = namespace in _namespaces_with_exec(parts) and "pods/exec" not in granted
-        lacks_objects = any(set(wanted) - set(granted.get(resource, [])) for resource, wanted in named.items())
+        extra_rights &= set(role.get("metadata", {}).get("annotations", {}).get(ALSO_ANNOTATION, "").split())
+        granted_names = {rule["resources"][0]: rule.get("resourceNames", []) for rule in role["rules"]}
+        lacks_exec = namespace in _namespaces_with_exec(parts) and "pods/exec" not in granted_names
+        lacks_objects = any(
+            set(wanted) - set(granted_names.get(resource, [])) for resource, wanted in used_objects.items()
+        )
         if not allowed or lacks_exec or lacks_objects:
             raise PlatformError(
                 f"namespace {namespace} does not allow chaos for this file; "
                 f"its operator can allow it: chaosblink allow {options} --image IMAGE"
             )
-    return sorted(also)
+    return sorted(extra_rights)
 
 
 def revoke(api: Api) -> None:
@@ -157,7 +161,7 @@ def revoke(api: Api) -> None:
     except NotFound:
         return
     roles = api.ask("list roles", f"{RBAC}/roles", fieldSelector=f"metadata.name={ROLE}")["items"]
-    named: Json = {role["metadata"]["namespace"]: {} for role in roles}
-    for namespace in named:
+    no_objects_by_namespace: Json = {role["metadata"]["namespace"]: {} for role in roles}
+    for namespace in no_objects_by_namespace:
         set_chaos_label(api, namespace, value=None)
-    Applier(api).remove(render("described", named=named, also=[], nodes=[]))
+    Applier(api).remove(render("described", named=no_objects_by_namespace, also=[], nodes=[]))

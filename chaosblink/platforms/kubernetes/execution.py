@@ -31,54 +31,53 @@ def execute(
     place: tuple[str, str, str],
     command: list[str],
     output: IO[bytes],
-    typed: bytes = b"",
+    stdin_bytes: bytes = b"",
     within: float = ENDS_WITHIN_S,
 ) -> None:
     """Run a command in `place` (namespace, pod, container); PlatformError if it cannot start, fails or does not end.
 
-    `typed` is written to its standard input, which is never closed, so the command must know how much to read.
+    `stdin_bytes` is written to its standard input, which is never closed, so the command must know how much to read.
     `within` is in seconds.
     """
     namespace, pod, _ = place
-    socket = api.retry_while_throttled(
-        lambda: _open_exec(api, place, command, stdin=bool(typed))
-    )  # retries while throttled
+    # retries while throttled
+    socket = api.retry_while_throttled(lambda: _open_exec(api, place, command, stdin=bool(stdin_bytes)))
     deadline = time.monotonic() + within
-    broken = f"the connection to {pod} broke off"
+    connection_lost = f"the connection to {pod} broke off"
     with closing(socket):
-        if typed:
-            with translating_errors(broken):
-                socket.write_stdin(typed)
+        if stdin_bytes:
+            with translating_errors(connection_lost):
+                socket.write_stdin(stdin_bytes)
         while socket.is_open():
             if time.monotonic() > deadline:
                 raise PlatformError(f"{command[0]} in {namespace}/{pod} did not end within {within:g} s")
-            with translating_errors(broken):
+            with translating_errors(connection_lost):
                 socket.update(timeout=1)
                 printed = socket.read_stdout(timeout=0)
             output.write(printed or b"")
         output.write(socket.read_stdout() or b"")
         stderr = socket.read_stderr() or b""
-        outcome = socket.read_channel(ERROR_CHANNEL)  # the final Status, also after a success
-    if not outcome:
-        raise ApiUnavailable(f"{broken} before {command[0]} had ended")
-    if why := _why_failed(outcome):
+        final_status = socket.read_channel(ERROR_CHANNEL)  # the final Status, also after a success
+    if not final_status:
+        raise ApiUnavailable(f"{connection_lost} before {command[0]} had ended")
+    if why := _why_failed(final_status):
         message = " ".join(stderr.decode(errors="replace").split())[-300:]
         raise PlatformError(f"{command[0]} in {pod} {why}: {message}".rstrip(": "))
 
 
 def output_of(
-    api: Api, place: tuple[str, str, str], command: list[str], typed: bytes = b"", within: float = 20.0
+    api: Api, place: tuple[str, str, str], command: list[str], stdin_bytes: bytes = b"", within: float = 20.0
 ) -> str:
     """Run a short command like `execute` and return its standard output."""
     output = io.BytesIO()
-    execute(api, place, command, output, typed, within)
+    execute(api, place, command, output, stdin_bytes, within)
     return output.getvalue().decode(errors="replace")
 
 
-def _why_failed(outcome: bytes) -> str:
+def _why_failed(final_status: bytes) -> str:
     """Return why a command failed, from the API's final Status; empty if it succeeded."""
     with translating_errors("the API did not report a command's result"):
-        status = dict(json.loads(outcome))
+        status = dict(json.loads(final_status))
     if status.get("status") == "Success":
         return ""
     causes = (status.get("details") or {}).get("causes") or []

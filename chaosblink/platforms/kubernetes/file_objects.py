@@ -56,6 +56,7 @@ def _server_container(pod: Json, part: Part) -> str:
 
 
 def service_spec(api: Api, part: Part) -> Json:
+    """Return the `spec` of a part's Service; PlatformError if there is none."""
     where = f"{CORE}/namespaces/{part.namespace}/services/{part.service_name}"
     try:
         return dict(api.ask(f"get service {part.namespace}/{part.service_name}", where)["spec"])
@@ -79,19 +80,20 @@ def read_account(api: Api, part: Part) -> dict[str, str]:
     """Return the values of a part's account, from the file, its Secrets and its pods; PlatformError if any lacks."""
     secrets = {name: content for name in part.secrets if (content := _read_secret(api, part, name)) is not None}
     raise_if_any(_missing_secrets(api, part, secrets))
-    named = {name: secrets[secret][key] for name, (secret, key) in part.sources.items()}
-    files = {name: _read_file_in_pod(api, part, name, path) for name, path in files_in_pod(part.written).items()}
-    values = part.product.values(part.written, secrets.get(part.secret, {}), named | files)
-    needed = part.product.needed(values) if part.secret or files else ()
-    if lacking := [name for name in needed if name not in values]:
+    from_named_keys = {name: secrets[secret][key] for name, (secret, key) in part.sources.items()}
+    from_files = {name: _read_file_in_pod(api, part, name, path) for name, path in files_in_pod(part.written).items()}
+    values = part.product.values(part.written, secrets.get(part.secret, {}), from_named_keys | from_files)
+    needed = part.product.needed(values) if part.secret or from_files else ()
+    if missing_values := [name for name in needed if name not in values]:
         if not part.secret:
             raise PlatformError(
-                f"{part.component}: its account has no {' or '.join(lacking)}; add a `secret` with that"
+                f"{part.component}: its account has no {' or '.join(missing_values)}; add a `secret` with that"
             )
         keys = list(secrets[part.secret])
+        remedy = " and ".join(_how_to_add_key(part, name, keys) for name in missing_values)
         raise PlatformError(
             f"{part.component}.secret: {part.namespace}/{part.secret} has {', '.join(keys) or 'no keys'}, "
-            f"but no {' or '.join(lacking)}; {' and '.join(_how_to_add_key(part, name, keys) for name in lacking)}"
+            f"but no {' or '.join(missing_values)}; {remedy}"
         )
     return values | {key: _address_of_setting(api, part, key) for key in part.endpoints}
 
@@ -174,9 +176,8 @@ def read_header_secret(api: Api, parts: Parts, key_in_file: str, source: str) ->
 
 def _how_to_add_key(part: Part, name: str, keys: list[str]) -> str:
     """Return what to add to the file for a value that its Secret does not have under the usual key."""
-    other_keys = (
-        components.SERVER_CLASSES[part.component].signs().other_keys
-    )  # the names that common charts use instead
+    # the names that common charts use instead
+    other_keys = components.SERVER_CLASSES[part.component].signs().other_keys
     likely = [key for key in keys if key in other_keys.get(name, ()) or name in key.lower()]
     if not likely and name in part.product.settings:
         return f"add `{name}: NAME` to the entry"
@@ -195,17 +196,17 @@ def missing_objects(api: Api, parts: Parts) -> Iterator[str]:
             yield str(error)
 
 
-def problems_of_parts(api: Api, parts: Parts, *steps: Callable[[Api, Part], object]) -> Iterator[str]:
-    """Yield why a part has no pods, or else the error of each step."""
+def problems_of_parts(api: Api, parts: Parts, *checks: Callable[[Api, Part], object]) -> Iterator[str]:
+    """Yield why a part has no pods, or else the error of each check."""
     for part in parts.values():
-        for step in (_check_pods, *steps):
+        for check in (_check_pods, *checks):
             try:
-                step(api, part)
+                check(api, part)
             except ApiUnavailable:
                 raise
             except PlatformError as error:
                 yield str(error)
-                if step is _check_pods:  # with a wrong namespace, everything else is missing too
+                if check is _check_pods:  # with a wrong namespace, everything else is missing too
                     break
 
 
@@ -219,8 +220,11 @@ def _check_service(api: Api, part: Part) -> None:
         service_address(api, part)
     # Check that the Service leads to the selected pods. For a server with data, a write that arrives proves that later.
     if part.service and not part.product.has_data:
-        wanted = service_spec(api, part).get("selector", {}).items()
-        if not all(one.pod and wanted <= one.pod["metadata"]["labels"].items() for one in selected_members(api, part)):
+        service_selector = service_spec(api, part).get("selector", {}).items()
+        if not all(
+            member.pod and service_selector <= member.pod["metadata"]["labels"].items()
+            for member in selected_members(api, part)
+        ):
             raise PlatformError(
                 f"{part.component}: {part.service} does not lead to all selected pods; correct the selector"
             )

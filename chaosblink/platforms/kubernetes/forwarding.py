@@ -1,7 +1,8 @@
 """Reaches the ports of pods through the cluster's API, with the user's own rights. Nothing is installed.
 
-A way is one of the API's two means to get there: `portforward`, or `exec` with a relay in bash. Both use a WebSocket,
-here called a stream. The commands that only read a platform use this, because they run outside the cluster.
+The API offers two ways there, which are subresources of the pod: `portforward`, and `exec` with a relay in bash. Both
+use a WebSocket, here called a stream. The commands that only read a platform need this, because they run outside the
+cluster.
 """
 
 from __future__ import annotations
@@ -40,7 +41,9 @@ IDLE_S = 10.0
 class Tunnel:
     """A port on this machine that leads to a pod's.
 
-    Port forwarding reaches only the pod's loopback. If the server does not listen there, bash in its container relays.
+    It accepts connections from its creation until `close`. Port forwarding reaches only the pod's loopback. If the
+    server does not listen there, bash in its container relays. Call `prepare` first, so that such relays have started
+    already.
     """
 
     def __init__(self, api: Api, member: Member, port: int, idle_s: float = 0) -> None:
@@ -48,32 +51,32 @@ class Tunnel:
         self._api = api
         self._headers = api.credentials() | PROTOCOL
         self._idle_s = idle_s or IDLE_S
-        self._pod = f"{CORE}/namespaces/{member.namespace}/pods/{member.instance.name}"
+        self._pod_path = f"{CORE}/namespaces/{member.namespace}/pods/{member.instance.name}"
         command = ["bash", "-c", WAITING_RELAY, member.instance.address, port]
-        self._ways: dict[str, dict[str, Any]] = {
+        self._query_by_way: dict[str, dict[str, Any]] = {
             "portforward": {"ports": port},
             "exec": {"container": member.container_name, "command": command, "stdin": "true", "stdout": "true"},
         }
         """The query parameters of each way that may work, in the order in which they are tried."""
-        self.working = ""
+        self.working_way = ""
         """The way over which the server has answered."""
-        self.refused: set[str] = set()
+        self.forbidden_ways: set[str] = set()
         """The ways for which the user has no right."""
         self._spare_relays: list[Any] = []
         self._listener = socket.create_server((LOOPBACK, 0))
         self.port: int = self._listener.getsockname()[1]
-        threading.Thread(target=self._accept, daemon=True).start()
+        threading.Thread(target=self._accept_clients, daemon=True).start()
 
     def prepare(self) -> None:
         """Start relays if the server needs them, so that their start does not count as its silence."""
         with suppress(OSError, WebSocketException):
-            if not self._forwards():
-                del self._ways["portforward"]
-                self._spare_relays += filter(None, (self._open("exec") for _ in range(SPARE_RELAYS)))
+            if not self._port_forwarding_works():
+                del self._query_by_way["portforward"]
+                self._spare_relays += filter(None, (self._open_stream("exec") for _ in range(SPARE_RELAYS)))
 
-    def _forwards(self) -> bool:
+    def _port_forwarding_works(self) -> bool:
         """Return whether port forwarding reaches the server, which must listen on the pod's loopback for that."""
-        if not (stream := self._open("portforward")):
+        if not (stream := self._open_stream("portforward")):
             return False
         try:
             for _ in range(2):  # the data channel and the error channel each begin with a greeting
@@ -86,14 +89,14 @@ class Tunnel:
         finally:
             _close_stream(stream)
 
-    def _open(self, way: str) -> Any:
+    def _open_stream(self, way: str) -> Any:
         """Return a stream that is ready for a client; None if the API refuses it."""
-        url = f"{self._api.configuration.host}{self._pod}/{way}?{urlencode(self._ways[way], doseq=True)}"
+        url = f"{self._api.configuration.host}{self._pod_path}/{way}?{urlencode(self._query_by_way[way], doseq=True)}"
         try:
             stream = create_websocket(self._api.configuration, get_websocket_url(url), self._headers)
         except WebSocketBadStatusException as error:
             if error.status_code in (401, 403):
-                self.refused.add(way)
+                self.forbidden_ways.add(way)
             return None
         stream.settimeout(IDLE_S)
         # Wait for the relay's first line. Before it come messages that have only a channel's number.
@@ -108,35 +111,35 @@ class Tunnel:
         with closing(self._listener), suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
 
-    def _accept(self) -> None:
+    def _accept_clients(self) -> None:
         with suppress(OSError):
             while True:
                 client, _ = self._listener.accept()
-                threading.Thread(target=self._serve, args=(client,), daemon=True).start()
+                threading.Thread(target=self._serve_client, args=(client,), daemon=True).start()
 
-    def _serve(self, client: socket.socket) -> None:
+    def _serve_client(self, client: socket.socket) -> None:
         """Try each way until the server answers. What the client has sent so far is sent again."""
-        sent = bytearray()
+        client_bytes = bytearray()
         with client, suppress(OSError, WebSocketException):
             client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            ways = [self.working] if self.working else list(self._ways)
+            ways = [self.working_way] if self.working_way else list(self._query_by_way)
             for way in ways:
                 try:
                     stream = self._spare_relays.pop()
                 except IndexError:
-                    stream = self._open(way)
+                    stream = self._open_stream(way)
                 if not stream:
                     continue
                 try:
-                    if self._carry(client, stream, way, sent):
+                    if self._copy_both_ways(client, stream, way, client_bytes):
                         return
                 finally:
                     _close_stream(stream)
 
-    def _carry(self, client: socket.socket, stream: Any, way: str, sent: bytearray) -> bool:
+    def _copy_both_ways(self, client: socket.socket, stream: Any, way: str, client_bytes: bytearray) -> bool:
         """Copy in both directions; return False if the pod's side ends before the server has answered.
 
-        `sent` collects the client's bytes, so that another way can send them again.
+        `client_bytes` collects the client's bytes, so that another way can send them again.
         """
         if way == "portforward":
             output_channel = 0
@@ -150,8 +153,8 @@ class Tunnel:
                 selector.register(end, EVENT_READ)
             if way == "exec":
                 stream.send_binary(b"\0\n")  # the relay connects when it gets a line
-            if sent:
-                stream.send_binary(b"\0" + sent)
+            if client_bytes:
+                stream.send_binary(b"\0" + client_bytes)
             while True:
                 if _has_buffered_data(stream):
                     ready = [stream.sock]
@@ -159,23 +162,25 @@ class Tunnel:
                     ready = [key.fileobj for key, _ in selector.select(self._idle_s)]
                 if not ready:  # both sides are idle
                     return True
-                if stream.sock not in ready:
+                only_client_has_data = stream.sock not in ready
+                if only_client_has_data:
                     if not (data := client.recv(2**16)):  # the client has closed its connection
                         return True
-                    sent += data
+                    client_bytes += data
                     stream.send_binary(b"\0" + data)
                     continue
-                kind, data = stream.recv_data(control_frame=True)
-                if kind == ABNF.OPCODE_CLOSE:
+                opcode, data = stream.recv_data(control_frame=True)
+                if opcode == ABNF.OPCODE_CLOSE:
                     break
-                if kind != ABNF.OPCODE_BINARY or len(data) < 2:
+                has_payload = opcode == ABNF.OPCODE_BINARY and len(data) >= 2  # the first byte names the channel
+                if not has_payload:
                     continue
                 channel = data[0]
                 if channel in awaited_greetings:
                     awaited_greetings.remove(channel)
                 elif channel == output_channel:
                     answered = True
-                    self.working = way
+                    self.working_way = way
                     client.sendall(data[1:])
                 else:  # an error, or the end of the command
                     break

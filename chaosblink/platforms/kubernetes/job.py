@@ -71,8 +71,8 @@ class Job:
 
     def run(self, say: ShowLine) -> int:
         """Pass each log line to `say`, and return the exit code; PlatformError if the command cannot start."""
-        self._until_started()
-        self._follow(say)
+        self._wait_until_started()
+        self._follow_log(say)
         return self._exit_code()
 
     def run_and_remove(self, say: ShowLine) -> int:
@@ -85,14 +85,16 @@ class Job:
 
     def address(self) -> str:
         """Wait until the pod runs and return its address; PlatformError if it cannot start."""
-        self._until_started()
+        self._wait_until_started()
         return str((self._pod() or {}).get("status", {}).get("podIP", ""))
 
-    def output_of(self, command: list[str], typed: bytes = b"") -> str | None:
+    def output_of(self, command: list[str], stdin_bytes: bytes = b"") -> str | None:
         """Run a short command in the pod and return its output; None unless the pod runs."""
         if "running" not in self._container_state() or not (pod := self._pod()):
             return None
-        return output_of(self._api, (names.NAMESPACE, pod["metadata"]["name"], "suite"), command, typed, within=60)
+        return output_of(
+            self._api, (names.NAMESPACE, pod["metadata"]["name"], "suite"), command, stdin_bytes, within=60
+        )
 
     def stop(self) -> None:
         """Ask the command to clean up and end, and wait until its pod is gone."""
@@ -112,7 +114,7 @@ class Job:
         statuses = (pod or {}).get("status", {}).get("containerStatuses") or [{}]
         return dict(statuses[0].get("state") or {})
 
-    def _until_started(self) -> None:
+    def _wait_until_started(self) -> None:
         def started() -> bool:
             state = self._container_state()
             return "running" in state or "terminated" in state
@@ -124,7 +126,7 @@ class Job:
             why = why_not_ready(pod) if pod else f"no pod: is it allowed? {names.allow_command(self._api.cluster)}"
             raise PlatformError(f"the run did not start in cluster {self._api.cluster}: {why}") from None
 
-    def _follow(self, say: ShowLine) -> None:
+    def _follow_log(self, say: ShowLine) -> None:
         """Pass on the log until its end; after a broken stream, continue after the last line."""
         last_shown = ""
         while True:
@@ -193,19 +195,19 @@ class DescribedJob(Job):
         words = [command, "--platform", str(USER_FILES_FOLDER / "platform"), *arguments]
         # A Secret's keys cannot be paths, so the files are numbered.
         items = [{"key": str(number), "path": path} for number, path in enumerate(files)]
-        pod = pod_variables(api, image, words, options, folder)
-        pod["variables"] = {PLATFORM_FILE_VARIABLE: str(USER_FILES_FOLDER / "platform")}
+        template_variables = pod_variables(api, image, words, options, folder)
+        template_variables["variables"] = {PLATFORM_FILE_VARIABLE: str(USER_FILES_FOLDER / "platform")}
         if os.environ.get(SUMMARY_FOLLOWS_VARIABLE):
-            pod["variables"][SUMMARY_FOLLOWS_VARIABLE] = "1"
-        pod["volumes"] = {
+            template_variables["variables"][SUMMARY_FOLLOWS_VARIABLE] = "1"
+        template_variables["volumes"] = {
             "secrets": {"emptyDir": {}},
             "ca": {"emptyDir": {}},
             "values": {"secret": {"secretName": name, "items": items}},
             "tmp": {"emptyDir": {"medium": "Memory"}},
         }
-        contents = secret_manifest(name, {str(number): content for number, content in enumerate(files.values())})
-        job_objects = render("job", name=name, subject=subject.current_subject(), **pod)
-        super().__init__(api, name, image, [contents, *job_objects])
+        files_secret = secret_manifest(name, {str(number): content for number, content in enumerate(files.values())})
+        job_objects = render("job", name=name, subject=subject.current_subject(), **template_variables)
+        super().__init__(api, name, image, [files_secret, *job_objects])
 
 
 def agents_image(api: Api) -> str:
@@ -221,15 +223,15 @@ def _plugin_files(parts: Parts) -> dict[str, bytes]:
     """
     files = {}
     lines = [f"[{plugins.PREFIX}stores]"]
-    for kind in parts:
+    for component in parts:
         # The stores in the image have an entry point among the components too.
-        if kind not in plugins.installed("stores") or kind in plugins.installed("components"):
+        if component not in plugins.installed("stores") or component in plugins.installed("components"):
             continue
-        point = plugins.installed("stores")[kind]
-        source = Path(sys.modules[point.module].__file__ or "")
-        is_single_module = source.name == f"{point.module}.py"
+        entry_point = plugins.installed("stores")[component]
+        source = Path(sys.modules[entry_point.module].__file__ or "")
+        is_single_module = source.name == f"{entry_point.module}.py"
         if is_single_module:
             files[source.name] = source.read_bytes()
-            lines.append(f"{point.name} = {point.value}")
-    about = {"entry_points.txt": "\n".join(lines), "METADATA": "Name: brought\nVersion: 0\n"}
-    return files | {f"brought-0.dist-info/{name}": text.encode() for name, text in about.items()}
+            lines.append(f"{entry_point.name} = {entry_point.value}")
+    dist_info = {"entry_points.txt": "\n".join(lines), "METADATA": "Name: brought\nVersion: 0\n"}
+    return files | {f"brought-0.dist-info/{name}": text.encode() for name, text in dist_info.items()}

@@ -50,13 +50,15 @@ class _Merger(kube_config.KubeConfigMerger):
         self.config_files[path] = content
         if content and self.config_merged is None:
             self.config_merged: Any = kube_config.ConfigNode(path, {section: [] for section in SECTIONS}, path)
-        for section, key in SECTIONS.items():
+        for section, settings_key in SECTIONS.items():
             entries = content.get(section) or []
-            if not isinstance(entries, list) or not all(_is_entry(entry, key) for entry in entries):
+            if not isinstance(entries, list) or not all(_is_entry(entry, settings_key) for entry in entries):
                 raise PlatformError(f"the kubeconfig {path} has invalid {section}: try `kubectl config view`")
             for entry in entries:
                 self._merge(
-                    section, [{"name": str(entry.get("name", "")), key: _non_empty_settings(entry.get(key))}], path
+                    section,
+                    [{"name": str(entry.get("name", "")), settings_key: _non_empty_settings(entry.get(settings_key))}],
+                    path,
                 )
 
 
@@ -137,12 +139,12 @@ def _log_in(program: dict[str, Any], cluster: dict[str, Any], folder: str) -> di
     except OSError as error:
         hint = " ".join(str(program.get("installHint") or "install it").split())
         raise PlatformError(f"the kubeconfig's login program {name} cannot start ({error.strerror}): {hint}") from None
-    printed, complaint = _wait_for_output(child)
+    stdout, stderr = _wait_for_output(child)
     if child.returncode:
-        message = " ".join(complaint.split())[-300:] or f"exit code {child.returncode}"
+        message = " ".join(stderr.split())[-300:] or f"exit code {child.returncode}"
         raise PlatformError(f"the kubeconfig's login program {name} failed ({message}): log in to your cloud again")
     try:
-        status = dict(json.loads(printed)["status"])
+        status = dict(json.loads(stdout)["status"])
     except (ValueError, KeyError, TypeError):
         status = {}
     if "token" not in status and not {"clientCertificateData", "clientKeyData"} <= status.keys():
@@ -162,15 +164,15 @@ def _credential_request(program: dict[str, Any], cluster: dict[str, Any]) -> dic
 
 def _wait_for_output(child: subprocess.Popen[bytes]) -> tuple[bytes, str]:
     """Wait for the program, and return its standard output and its messages. While it is slow, show the messages."""
-    shown = 0
+    shown_bytes = 0
     try:
         while True:
             try:
-                printed, complaint = child.communicate(timeout=QUIET_S)
-                return printed, (complaint or b"").decode(errors="replace")
+                stdout, stderr = child.communicate(timeout=QUIET_S)
+                return stdout, (stderr or b"").decode(errors="replace")
             except subprocess.TimeoutExpired as waiting:
                 so_far = waiting.stderr or b""
-                print(so_far[shown:].decode(errors="replace"), end="", file=sys.stderr, flush=True)
-                shown = len(so_far)
+                print(so_far[shown_bytes:].decode(errors="replace"), end="", file=sys.stderr, flush=True)
+                shown_bytes = len(so_far)
     finally:
         child.kill()

@@ -43,15 +43,15 @@ def hold_lease(api: Api, name: str, token: Path) -> Iterator[None]:
     this process gets SIGTERM.
     """
     lease = Lease(api, name)
-    over = threading.Event()
+    stop_renewing = threading.Event()
     lease.take()
-    renewing = threading.Thread(target=_keep_renewing, args=(lease, over), daemon=True)
+    renewing = threading.Thread(target=_keep_renewing, args=(lease, stop_renewing), daemon=True)
     renewing.start()
     try:
         publish_token(api, token)
         yield
     finally:
-        over.set()
+        stop_renewing.set()
         renewing.join()
         try:
             if lease.is_ours():
@@ -61,10 +61,11 @@ def hold_lease(api: Api, name: str, token: Path) -> Iterator[None]:
             print(f"the lease could not be released and expires in {DURATION_S} s: {error}", file=sys.stderr)
 
 
-def _keep_renewing(lease: Lease, over: threading.Event) -> None:
-    while not over.wait(RENEWED_EVERY_S):
+def _keep_renewing(lease: Lease, stop_renewing: threading.Event) -> None:
+    """Renew the lease until we are told to stop. If another run has taken it, end this process."""
+    while not stop_renewing.wait(RENEWED_EVERY_S):
         try:
-            if lease.renew() or over.is_set():
+            if lease.renew() or stop_renewing.is_set():
                 continue
         except PlatformError as error:
             print(f"the lease could not be renewed: {error}", file=sys.stderr)
@@ -75,7 +76,11 @@ def _keep_renewing(lease: Lease, over: threading.Event) -> None:
 
 
 class Lease:
-    """The cluster's lease as seen by one run; `identity` is unique, also among runs on one machine."""
+    """The cluster's lease as seen by one run: `take` it, `renew` it regularly, and `release` it.
+
+    `identity` is unique, also among runs on one machine. Each write is based on the last read, so the API refuses it
+    (Conflict) if another run has written in between.
+    """
 
     def __init__(self, api: Api, name: str) -> None:
         self._api = api
@@ -84,13 +89,13 @@ class Lease:
 
     def take(self) -> None:
         """Take the lease; PlatformError if another run holds it."""
-        other = self._read()
-        if other and not self._has_ended(other) and self._is_renewed(other):
-            raise self._held_error(other)
+        other_holder = self._read_holder()
+        if other_holder and not self._is_ended_pod(other_holder) and self._sees_renewal(other_holder):
+            raise self._held_error(other_holder)
         try:
-            self._write(self.identity)
+            self._write_holder(self.identity)
         except Conflict:
-            raise self._held_error(self._read()) from None
+            raise self._held_error(self._read_holder()) from None
         except ApiUnavailable:  # the API did not answer, but the write may have succeeded
             if not self.is_ours():
                 raise
@@ -98,21 +103,21 @@ class Lease:
     def renew(self) -> bool:
         """Renew the lease and return whether this run still holds it."""
         try:
-            self._write(self.identity)
+            self._write_holder(self.identity)
         except Conflict:  # another run has written it, or an earlier renewal of ours whose answer was lost
-            return self._read() in (self.identity, "")
+            return self._read_holder() in (self.identity, "")
         return True
 
     def is_ours(self) -> bool:
         """Query whether this run holds the lease."""
-        return self._read() == self.identity
+        return self._read_holder() == self.identity
 
     def release(self) -> None:
         """Release the lease immediately; do nothing if another run has taken it."""
         with contextlib.suppress(Conflict):
-            self._write("")
+            self._write_holder("")
 
-    def _read(self) -> str:
+    def _read_holder(self) -> str:
         """Return the holder; empty if there is none."""
         try:
             answer = self._api.ask(f"get lease {names.LEASE}", LEASE_PATH)
@@ -122,7 +127,7 @@ class Lease:
             ) from None
         return self._remember(answer)
 
-    def _write(self, holder: str) -> None:
+    def _write_holder(self, holder: str) -> None:
         """Write the holder; Conflict if the lease has changed since it was last read."""
         now = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")  # informative only
         spec = {"holderIdentity": holder, "leaseDurationSeconds": DURATION_S if holder else 1, "renewTime": now}
@@ -137,25 +142,26 @@ class Lease:
         self._last_read = {**answer, "spec": answer.get("spec") or {}}
         return self._last_read["spec"].get("holderIdentity") or ""
 
-    def _is_renewed(self, other: str) -> bool:
+    def _sees_renewal(self, other_holder: str) -> bool:
         """Watch the lease for its duration and return whether the other run renews it."""
         spec = self._last_read["spec"]
         since = time.monotonic()
-        lasts = spec.get("leaseDurationSeconds", DURATION_S)
+        duration_s = spec.get("leaseDurationSeconds", DURATION_S)
+        last_holder = _pod_or_machine_of(other_holder)
         print(
-            f"{_pod_or_machine_of(other)} held the platform last; checking for up to {lasts} s if it still does",
+            f"{last_holder} held the platform last; checking for up to {duration_s} s if it still does",
             file=sys.stderr,
         )
         while True:
             time.sleep(WATCHED_EVERY_S)
             asked = time.monotonic()
-            holder = self._read()
+            holder = self._read_holder()
             if self._last_read["spec"] != spec:
                 return bool(holder)  # it was renewed, or else released
-            if asked - since > lasts:
+            if asked - since > duration_s:
                 return False
 
-    def _has_ended(self, holder: str) -> bool:
+    def _is_ended_pod(self, holder: str) -> bool:
         """Return whether the holder is a pod that has ended; for other machines this is unknown."""
         pod = _pod_or_machine_of(holder)
         try:
@@ -164,8 +170,8 @@ class Lease:
             return pod.startswith("chaosblink-")  # one of our pods, which is gone; any other name is a machine's
         return phase in ("Succeeded", "Failed")
 
-    def _held_error(self, other: str) -> PlatformError:
-        where = f"cluster {self._api.cluster} ({_pod_or_machine_of(other)})"
+    def _held_error(self, other_holder: str) -> PlatformError:
+        where = f"cluster {self._api.cluster} ({_pod_or_machine_of(other_holder)})"
         return PlatformError(f"another run holds the platform in {where}; wait for it to end")
 
 

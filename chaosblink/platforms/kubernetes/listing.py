@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from chaosblink.instances import Instance
 from chaosblink.platforms.kubernetes.api import Api, ApiUnavailable, Json
@@ -37,32 +38,36 @@ class Member:
         return next((each for each in statuses if each["name"] == self.container_name), None)
 
 
+class _Answer(NamedTuple):
+    read_at: float
+    members: list[Member]
+
+
 class Listing:
     """Reads pods at most twice a second. While the API is unavailable, it returns the last answer."""
 
     def __init__(self, api: Api) -> None:
         self._api = api
-        self._members: tuple[float, list[Member]] = (-FRESH_S, [])
-        """The time of the last answer, and that answer."""
+        self._last_answer = _Answer(read_at=-FRESH_S, members=[])
 
     def members(self) -> list[Member]:
         """Return all instances sorted by name. PlatformError if the API refuses, or has never answered."""
-        at, known = self._members
-        if time.monotonic() - at < FRESH_S:
-            return known
+        last = self._last_answer
+        if time.monotonic() - last.read_at < FRESH_S:
+            return last.members
         try:
-            fresh = self._read()
+            members = sorted(self._read(), key=lambda member: member.instance.name)
         except ApiUnavailable:
-            if not known:
+            if not last.members:
                 raise
             # Each timeout takes seconds. Date the old answer ahead, so that the next callers do not wait again.
-            self._members = (time.monotonic() + UNAVAILABLE_S, known)
-            return known
-        known = sorted(fresh, key=lambda member: member.instance.name)
-        self._members = (time.monotonic(), known)
-        return known
+            self._last_answer = _Answer(read_at=time.monotonic() + UNAVAILABLE_S, members=last.members)
+            return last.members
+        self._last_answer = _Answer(read_at=time.monotonic(), members=members)
+        return members
 
     def _read(self) -> list[Member]:
+        """Ask the API for the platform's servers. A subclass knows which pods these are."""
         raise NotImplementedError
 
 

@@ -86,12 +86,12 @@ def open_read_only(name: str, parts: Parts, private: Path) -> Iterator[FileTarge
     finally:
         for _, tunnel in target.tunnels:
             tunnel.close()
-    reached = {member.instance.component for member, tunnel in target.tunnels if tunnel.working}
+    reached = {member.instance.component for member, tunnel in target.tunnels if tunnel.working_way}
     problems = []
     for member, tunnel in target.tunnels:
         component = member.instance.component
-        if tunnel.refused and component not in reached:
-            subresource = max(tunnel.refused)  # `portforward` rather than `exec`, if both were refused
+        if tunnel.forbidden_ways and component not in reached:
+            subresource = max(tunnel.forbidden_ways)  # `portforward` rather than `exec`, if both were refused
             remedy = f"ask for get and create on pods/{subresource} in {member.namespace}"
             problems.append(f"{component}: you may not reach its pods; {remedy}")
     raise_if_any(problems)

@@ -51,7 +51,7 @@ class KubernetesTarget(Target):
 
     def instances(self, component: str | None = None) -> list[Instance]:
         """Return all instances, or those of one component, sorted by name; those without a pod have no node."""
-        return [m.instance for m in self._listing.members() if component in (None, m.instance.component)]
+        return [member.instance for member in self._listing.members() if component in (None, member.instance.component)]
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the lifetime of the server's container from the kubelet's last report, which may be 1 s old."""
@@ -64,15 +64,17 @@ class KubernetesTarget(Target):
         container_id = container["containerID"].rsplit("/", 1)[-1]
         return Lifetime(pid=0, started=started, id=f"{member.pod['metadata']['uid']}/{container_id}")
 
-    def output_of(self, instance: Instance, command: list[str], typed: bytes = b"", within: float = 20.0) -> str:
+    def output_of(self, instance: Instance, command: list[str], stdin_bytes: bytes = b"", within: float = 20.0) -> str:
         """Run a short command in the server's container and return its output; PlatformError if it fails.
 
-        `typed` is written to its standard input, which is never closed.
+        `stdin_bytes` is written to its standard input, which is never closed.
         """
         member = self.member(instance)
         if member.pod is None:
             raise PlatformError(f"{instance.name} is down: it has no pod")
-        return output_of(self.api, (member.namespace, instance.name, member.container_name), command, typed, within)
+        return output_of(
+            self.api, (member.namespace, instance.name, member.container_name), command, stdin_bytes, within
+        )
 
     def _pod_log(self, instance: Instance, after: float, **options: Any) -> str:
         """Return the logs of the previous and the current container since `after`."""
@@ -99,7 +101,7 @@ class KubernetesTarget(Target):
     @contextmanager
     def hold(self) -> Iterator[None]:
         """Hold the cluster's lease, publish this run's token to the agents, and let child processes use both."""
-        with lease.hold_lease(self.api, platform.node(), self._token), shared_with_children(self.state):
+        with lease.hold_lease(self.api, platform.node(), self._token_file), shared_with_children(self.state):
             yield
 
     def agent(self, node: str) -> Agent:
@@ -118,15 +120,15 @@ class KubernetesTarget(Target):
 
     def credentials(self) -> Credentials:
         """Return the credentials for agents: the runs' certificate and this run's token, created if missing."""
-        if not self._token.exists():
-            lease.publish_token(self.api, self._token)
+        if not self._token_file.exists():
+            lease.publish_token(self.api, self._token_file)
         if names.in_pod():
-            return Credentials(names.mounted_file("agent", "tls.key").parent, self._token)
+            return Credentials(names.mounted_file("agent", "tls.key").parent, self._token_file)
         folder = self.state / "agent"
         folder.mkdir(mode=0o700, exist_ok=True)
         for name, content in self.api.secret(names.NAMESPACE, names.RUN_TLS).items():
             write_private(folder / name, content)
-        return Credentials(folder, self._token)
+        return Credentials(folder, self._token_file)
 
     def pod_reference(self, instance: Instance) -> dict[str, str]:
         """Return an instance's pod and container, for agents; PlatformError while there is no pod."""
@@ -148,7 +150,7 @@ class KubernetesTarget(Target):
         return str(self.api.ask("get its version", "/version")["gitVersion"])
 
     @property
-    def _token(self) -> Path:
+    def _token_file(self) -> Path:
         return self.state / "agent-token"
 
 
@@ -160,7 +162,7 @@ _SHARED_S = 5.0
 """Seconds for which a run's probes share a client. Each opens the platform anew, also while the cluster fails over."""
 
 
-def _client(name: str) -> Api:
+def _recent_or_new_client(name: str) -> Api:
     """Return a client of the cluster. In one of our own pods, a recent client is reused."""
     uid = os.environ.get(names.CLUSTER_UID_VARIABLE)
     now = time.monotonic()
@@ -182,7 +184,7 @@ def open_or_reuse(name: str, make: Callable[[Api], KubernetesTarget]) -> Kuberne
     the control plane.
     """
     try:
-        _last_opened[name] = make(_client(name))
+        _last_opened[name] = make(_recent_or_new_client(name))
     except ApiUnavailable:
         if not names.in_pod() or name not in _last_opened:
             raise

@@ -141,7 +141,7 @@ def test_no_answer_without_the_runs_token(driver: Any, pods: Any) -> None:
 
 def test_a_fault_ends_when_the_run_is_lost(driver: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     driver.client().ask("kill", _body(_victims(driver, name="worker"), "kill", ttl=600))
-    monkeypatch.setattr(Guardian, "CONTACT_S", 1.0)
+    monkeypatch.setattr(Guardian, "SILENCE_LIMIT_S", 1.0)
     until(lambda: _running(driver, "worker"), 10, "the node is back")
     until(lambda: journal.open_faults(driver.node) == [], 10, "its fault is closed")
 

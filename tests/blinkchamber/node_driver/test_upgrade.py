@@ -84,7 +84,7 @@ def test_a_release_that_was_changed_meanwhile_is_left_alone(driver: Any, helm: H
 
 def test_it_is_rolled_back_when_the_run_is_lost(driver: Any, helm: Helm, monkeypatch: pytest.MonkeyPatch) -> None:
     driver.client().ask("upgrade", body(driver, ttl=600))
-    monkeypatch.setattr(Guardian, "CONTACT_S", 1.0)
+    monkeypatch.setattr(Guardian, "SILENCE_LIMIT_S", 1.0)
     until(lambda: helm.chosen_values() == helm.chosen_values(1), 10, "the release has its old values")
 
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from chaosblink.history import FinalRead, Operation, append_records
-from chaosblink.judgement import promises as stored
+from chaosblink.judgement import run_promises
 from chaosblink.judgement.checkers import get_checker
 from chaosblink.publish.outputs import judge_and_report, print_run_summary
 from chaosblink.recording.round_folder import load
@@ -26,7 +26,7 @@ def judged(folder, more, lost_ms, held=("kept",)):
     ends = {"kept": T0 - 9000 * MS, "last": T0 - lost_ms * MS}
     writes = [Operation("postgresql/fresh", "insert", name, end - 2, end - 1, end, "ok") for name, end in ends.items()]
     recorded = a_round(writes, reads=[FinalRead("postgresql", "postgresql-1", "primary", 9, list(held))])
-    about = [one for one in stored.promises_in_force(folder) if KILL in one.experiments and "-los" in one.id]
+    about = [one for one in run_promises.promises_in_force(folder) if KILL in one.experiments and "-los" in one.id]
     found = {one.id: get_checker(one.checker)(recorded, one.bound, **one.arguments) for one in about}
     return [
         {"experiment": KILL, "promise": name, "verdict": each.verdict, "why": each.why, "measured": {}}

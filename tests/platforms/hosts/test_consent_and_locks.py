@@ -100,7 +100,7 @@ def test_the_consent_names_a_watchdog_of_patroni_and_asks_again(tmp_path, monkey
 def locked(folder, servers):
     folder.mkdir(exist_ok=True)
     file = written(folder, {"redis": servers})
-    with locks.lock_servers(HostsTarget.of(file, platform_file.read(file))):
+    with locks.lock_servers(HostsTarget.from_file(file, platform_file.read(file))):
         yield
 
 

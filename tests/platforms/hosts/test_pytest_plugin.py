@@ -128,7 +128,7 @@ def until_inside(file, process):
 
 
 def assert_undone(file):
-    assert not journal.open_faults(HostsTarget.of(file, platform_file.read(file)))
+    assert not journal.open_faults(HostsTarget.from_file(file, platform_file.read(file)))
     until(lambda: alive(file) == 3, 30, "the victim answers")
 
 

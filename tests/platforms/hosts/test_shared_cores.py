@@ -12,4 +12,4 @@ from chaosblink.platforms.hosts.target import HostsTarget
 def test_only_servers_on_this_machine_share_its_cores(tmp_path, servers, shares):
     file = tmp_path / "servers.yaml"
     file.write_text(f"redis: {{{servers}, unit: redis}}")
-    assert HostsTarget.of(file, platform_file.read(file)).shares_cores() == shares
+    assert HostsTarget.from_file(file, platform_file.read(file)).shares_cores() == shares

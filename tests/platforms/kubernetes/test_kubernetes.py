@@ -73,7 +73,7 @@ def test_a_followed_log_may_be_silent_for_longer_than_a_connection_may_take(
         return 200, "spoke at last\n"
 
     api.acts["GET", "/api/v1/namespaces/identity/pods/zitadel-1/log"] = slow
-    monkeypatch.setattr(api_calls, "PATIENCE", (0.2, 5.0))
+    monkeypatch.setattr(api_calls, "TIMEOUTS_S", (0.2, 5.0))
     assert list(target.api.log_lines("identity", "zitadel-1", "identity", follow="true")) == ["spoke at last"]
 
 
@@ -92,7 +92,12 @@ def test_a_run_keeps_its_open_target_while_the_api_is_down(
         open_target()  # a user gets the error immediately
     monkeypatch.setenv(names.CLUSTER_UID_VARIABLE, "cluster-uid")
     assert open_target() is target
-    until(lambda: time.monotonic() - target._listing._members[0] > listing.FRESH_S, 5, "the list is old", every=0.05)
+    until(
+        lambda: time.monotonic() - target._listing._last_answer.read_at > listing.FRESH_S,
+        5,
+        "the list is old",
+        every=0.05,
+    )
     assert [instance.name for instance in target.instances()] == seen
     monkeypatch.setattr("chaosblink.platforms.kubernetes.target._last_opened", {})
     with pytest.raises(ApiUnavailable):

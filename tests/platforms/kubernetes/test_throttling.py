@@ -29,7 +29,7 @@ def test_a_throttled_request_is_repeated(api, method, busy):
 
 def test_a_log_is_requested_again_no_sooner_than_the_api_says(api):
     cluster, began = answering(api, "GET", f"{POD}/log", "1", BUSY, (200, "ready\n")), time.monotonic()
-    assert list(cluster.lines("shop", "orders-0", "db")) == ["ready"]
+    assert list(cluster.log_lines("shop", "orders-0", "db")) == ["ready"]
     assert time.monotonic() - began >= 1
 
 

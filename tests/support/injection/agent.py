@@ -20,7 +20,7 @@ class Cuts:
     def reached(self, _pid: int, _places: object) -> list[str]:
         return []
 
-    def mend(self, _pid: int) -> None:
+    def heal(self, _pid: int) -> None:
         self.asked.append("mend")
 
     def dropped(self, _pid: int) -> int | None:

@@ -165,7 +165,7 @@ class RunningAgent:
         self.guardian = Guardian(self.node.state, lambda: self.node)
         self.port = free_port()
         self._loop, self._stop = asyncio.new_event_loop(), asyncio.Event()
-        app = application(self.verbs, self.guardian, self.permission.holds)
+        app = application(self.verbs, self.guardian, self.permission.is_valid_token)
         serving = serve(app, self.guardian, self.home / "agent", "127.0.0.1", self.port, self._stop)
         self._thread = threading.Thread(target=self._loop.run_until_complete, args=(serving,))
         self._thread.start()

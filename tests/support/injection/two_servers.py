@@ -97,5 +97,7 @@ def node_of(pair):
     def of(_uid):
         return dict.fromkeys(pair.processes(pair.victim), "box")
 
-    cgroups = SimpleNamespace(of=of, any_process=lambda uid: next(iter(of(uid)), None), is_main=lambda _: True)
+    cgroups = SimpleNamespace(
+        containers_by_pid=of, any_process=lambda uid: next(iter(of(uid)), None), is_main=lambda _: True
+    )
     return Node("worker", pair.state, cgroups, Partition(list), logs=pair.state / "logs", pins=Path("/run/netns"))

@@ -35,7 +35,7 @@ class _BridgePort(LocalNetwork):
     def undo(self) -> None:
         packet_filter.remove_drop_rules(self._target.layout, self.instance, packet_filter.LOSS_COMMENT_SUFFIX)
 
-    def left(self) -> list[str]:
+    def residue(self) -> list[str]:
         """Return a line if the rule is still there."""
         return [] if self.dropped() is None else [f"{self.instance.name} still loses packets"]
 

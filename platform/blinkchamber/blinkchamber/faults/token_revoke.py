@@ -20,7 +20,7 @@ from blinkchamber.faults import scale
 from blinkchamber.faults.service_accounts import apply_account, delete_account, manifest_of, read_account
 from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, Victim, time_bracket
-from chaosblink.faults.pods import pod_state_of, workloads_of
+from chaosblink.faults.pods import PodState, pod_state_of, workloads_of
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.waiting import until
@@ -79,7 +79,8 @@ class TokenRevoke(scale.RescalingFault):
             return not still_accepted
 
         until(all_are_refused, REFUSED_WITHIN_S, "Vault refuses every revoked token", every=0.5)
-        if gone := [victim.instance for victim in victims if pod_state_of(self._target, victim) != "there"]:
+        gone = [victim.instance for victim in victims if pod_state_of(self._target, victim) is not PodState.PRESENT]
+        if gone:
             raise FaultError(f"token-revoke: {', '.join(gone)} was replaced meanwhile, and has a valid token")
         proof = {
             "victims": [

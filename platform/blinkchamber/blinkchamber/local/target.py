@@ -158,7 +158,7 @@ class LocalTarget(ChartTarget):
         """Return whether each instance has a namespace."""
         return self.layout.namespaces
 
-    def spared(self) -> list[str]:
+    def health_check_addresses(self) -> list[str]:
         """Return the addresses that network faults must spare: none, because no kubelet probes the servers."""
         return []
 

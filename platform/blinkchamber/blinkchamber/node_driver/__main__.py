@@ -64,7 +64,7 @@ async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
         return admission.machine(asked)
 
     guardian = Guardian(nodes.state, lambda: nodes)
-    is_authorised = RunsToken(api).holds
+    is_authorised = RunsToken(api).is_valid_token
     app = application(HostVerbs(nodes, admit, arm), guardian, is_authorised)
     stop = asyncio.Event()
     parent_watch = asyncio.create_task(child_process.watch_for_stop(stop))

@@ -91,7 +91,7 @@ class Nodes(Subjects[NodeRecord]):
     def rejoin(self, instance: Instance) -> None:
         """Undo `isolate`; no error if the node is down, because its network is gone too."""
         if (node := self.container(instance)).runs:
-            self._uplink.mend(node.pid)
+            self._uplink.heal(node.pid)
 
     def dropped(self, instance: Instance) -> int | None:
         """Return how many packets `isolate` has dropped; None if the node is down or not isolated."""

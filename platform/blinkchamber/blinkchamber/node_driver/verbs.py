@@ -57,8 +57,8 @@ class HostVerbs(Verbs):
     def __init__(self, nodes: Nodes, *others: Any) -> None:
         super().__init__(nodes, *others)
         self._nodes = nodes
-        self.known["release"] = self.release  # `known` has the handler of each verb
-        self.known[UPGRADE] = lambda body: self._carry_out(UPGRADE, body, victims_of(body))
+        self.handlers["release"] = self.release
+        self.handlers[UPGRADE] = lambda body: self._carry_out(UPGRADE, body, victims_of(body))
 
     def release(self, _: Body) -> Body:
         """Return the release as a victim, with its revision in place of a pid."""
