@@ -103,9 +103,7 @@ def before_experiment_control(
     try:
         methods.add_steps_in_place(context, {})
         secret_names = [name for group in (secrets or {}).values() if isinstance(group, dict) for name in group]
-        step_checks.check_and_convert_steps(
-            context, configuration or {}, secret_names
-        )  # checks the arguments of our own steps
+        step_checks.check_and_convert_steps(context, configuration or {}, secret_names)
         target = open_target()
         if in_cluster(target):
             os.environ["KUBERNETES_CONTEXT"] = target.api.cluster  # chaosk8s would use the current context instead

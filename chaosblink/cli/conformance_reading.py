@@ -51,9 +51,8 @@ def read_clusters(platform_name: str, source: Path | str) -> Iterator[Conformanc
     from chaosblink.discovery import from_address
     from chaosblink.report.readiness import ConformanceReport
 
-    shown = (
-        str(source) if isinstance(source, Path) else from_address.printable_address(source)
-    )  # an address without its password
+    # An address is shown without its password.
+    shown = str(source) if isinstance(source, Path) else from_address.printable_address(source)
     option, cluster = ("--platform", source.stem) if isinstance(source, Path) else ("--from", shown)
     options = shlex.join([option, shown])
     empty_report = ConformanceReport(

@@ -97,7 +97,7 @@ def export_option_as(variable: str) -> Callable[[click.Context, click.Parameter,
     def keep(context: click.Context, _option: click.Parameter, chosen: str | None) -> None:
         if chosen:
             set_env_during_command(context, variable, chosen)
-        # TARGET is the kind of platform. To name a cluster's context implies that it is not the local one.
+        # To name a cluster's context implies that the kind of platform is not the local one.
         if variable == CONTEXT_VARIABLE and chosen and os.environ.get(TARGET_VARIABLE, "local") == "local":
             set_env_during_command(context, TARGET_VARIABLE, "kubernetes")
 

@@ -141,9 +141,8 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, EarlierRuns]:
         values |= {"strict": True, "rounds": values["rounds"] or _GATE_ROUNDS}
         earlier = earlier.with_gate(gate)
     elif not any(values[name] for name in ("rounds", "only_round", "storm", "find_load")):
-        values["rounds"] = earlier.rounds_needed(
-            values["experiments"]
-        )  # as many as a comparison with the baseline needs
+        # Run as many rounds as a comparison with the baseline needs.
+        values["rounds"] = earlier.rounds_needed(values["experiments"])
     if earlier.baseline:
         values["baseline_rates"] = json.dumps(earlier.baseline.load)
     return Options(**values), earlier

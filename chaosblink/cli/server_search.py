@@ -85,9 +85,8 @@ def _survey_containers(where: dict[str, str]) -> _Survey:
     for program in programs:
         engine_options = where | {"engine": program}
         try:
-            projects = inventory.running_by_project(
-                engine_options
-            )  # containers outside any Compose project are under ""
+            # Containers outside any Compose project are under "".
+            projects = inventory.running_by_project(engine_options)
         except PlatformError:
             if "engine" in where:
                 raise

@@ -1,8 +1,7 @@
 """Lists the experiments that a platform file allows, and chooses among them by the options of a run.
 
 A platform file describes the user's servers, and `parts` are its entries, one for each component, such as a database.
-`FileSettings` reads its bounds, such as the accepted outage `back_within`. `resolver` calls this module for `run
---platform FILE`.
+`FileSettings` reads its bounds, such as the accepted outage `back_within`. `resolver` is the caller.
 
 There are three sources of experiments:
 
@@ -52,13 +51,9 @@ def generated_experiments(parts: Parts, storm_s: int = 0) -> dict[str, Experimen
 
     Those for components that the file lacks are included, so that naming one gets a reason and not "unknown".
     """
-    installed_components = [
-        component for component in components.platform_file_kinds() if component in installed("components")
-    ]
+    installed_components = [name for name in components.platform_file_kinds() if name in installed("components")]
     # The file's `other` servers are not products that we know, so no method applies to them.
-    all_components = dict.fromkeys(
-        component for component in (*installed_components, *parts) if not is_other_server(component)
-    )
+    all_components = dict.fromkeys(name for name in (*installed_components, *parts) if not is_other_server(name))
     from_methods = for_platform.experiments_from_methods(
         FileSettings(usable_entries(parts).content), all_components, storm_s
     )
@@ -111,7 +106,7 @@ def _read_users_experiment(path: str, options: Options, file_settings: FileSetti
 def _check_names(parts: Parts, known: list[str]) -> None:
     """Raise PlatformError if the platform file sets limits for an experiment whose name it misspells.
 
-    The keys of the file's block `choose_experiments` are names or patterns, and a typo would silently drop a limit. A
+    The keys of the file's block `experiments` are names or patterns, and a typo would silently drop a limit. A
     name that resembles no `known` one is accepted, because it may be a user's own experiment that is not part of this
     run.
     """
@@ -134,7 +129,7 @@ def _without_numbers(name: str) -> str:
 def _apply_variables(
     named: list[Experiment], options: Options, file_settings: FileSettings, warn: Callable[[str], None]
 ) -> list[Experiment]:
-    """Give `--var` and `--var-file` to the generated experiments, and `warn` of values that none of them reads.
+    """Give `--var` and `--var-file` to the generated experiments, and warn of values that none of them reads.
 
     A user's own experiment got its values when its file was read.
     """

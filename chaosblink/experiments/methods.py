@@ -2,8 +2,7 @@
 
 A method, such as `kill`, is a template for an experiment's steps, written once for all components
 (experiments/README.md). `AppliedMethod` writes the steps, with timeouts that follow from the platform's settings. Those
-come from the user's platform file, or from a plug-in. `extension(content)` is our block in an experiment's
-`extensions`.
+come from the user's platform file, or from a plug-in. Our own settings are in an experiment's `extensions`.
 """
 
 from __future__ import annotations

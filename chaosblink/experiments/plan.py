@@ -147,9 +147,8 @@ def write(
 
     `stopped` says why the machine has cut the plan short.
     """
-    protect_names(
-        planned.folder for planned in plan
-    )  # the removal of secrets must not alter these, even if one matches
+    # The removal of secrets must not alter these, even if one matches.
+    protect_names(planned.folder for planned in plan)
     rounds = [cast(PlanEntry, asdict(planned)) for planned in plan]
     facts: PlanFacts = {"seed": seed, "rounds": rounds, "not_run": not_run or {}}
     if stopped:

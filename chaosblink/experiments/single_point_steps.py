@@ -51,7 +51,8 @@ def take_away_faults(together: bool = False) -> dict[str, str]:
         can_take_away = bool(traits.done)  # only such faults have this word for their effect, as in `killed`
         would_split_victims = together and traits.splits  # a partition would cut them off from each other too
         if can_take_away and not would_split_victims:
-            by_suffix[traits.way or fault] = fault
+            suffix = traits.way or fault  # a fault may have another word for these names
+            by_suffix[suffix] = fault
     return by_suffix
 
 
@@ -62,11 +63,11 @@ def make_experiment(parts: Parts, subject: str, suffix: str, in_words: str, **vi
     traits = recording_traits.of_fault(fault)
     durations = _durations(parts, name)
     event = f"{in_words} is {traits.done}"
+    begins_with_servers_name = subject.startswith(f"{ONE_SERVER_PREFIX}-")
+    title = event if begins_with_servers_name else event[0].upper() + event[1:]
     bounds = {"back_within": durations.back_within, "redundant_within": durations.redundant_within}
     content: dict[str, Any] = {
-        "title": event
-        if subject.startswith(f"{ONE_SERVER_PREFIX}-")
-        else event[0].upper() + event[1:],  # a name keeps its case
+        "title": title,
         "description": DESCRIPTION,
         "tags": [SERVERS_KEY, TAKEN_AWAY_TAG, "every-store", method_files.HELD_TAG],
         "extensions": [{"name": "chaosblink", "ends": method_files.AFTER_STEPS, **bounds}],
@@ -116,11 +117,11 @@ def _durations(parts: Parts, name: str) -> _Durations:
     ]
     back_within = max(*(each.back_within for each in settings), *bounds_of_paths, 0)
     # `chaosblink describe` suggests twice a failure detector's timeout as `back_within`, so half of it is that timeout.
-    away = settings[0].hold_for or max(MIN_AWAY_S, back_within // 2)
-    longest_fault_s = max(away, probes.LONGEST_FAILOVER_S) + 2 * back_within + BACK_OFF_S
+    away_s = settings[0].hold_for or max(MIN_AWAY_S, back_within // 2)
+    longest_fault_s = max(away_s, probes.LONGEST_FAILOVER_S) + 2 * back_within + BACK_OFF_S
     ttl = settings[0].ttl or min(longest_fault_s, applied_method.LONGEST_TTL_S)
     redundant_within = max(each.redundant_within for each in settings)
-    return _Durations(back_within=back_within, redundant_within=redundant_within, away_s=away, ttl=ttl)
+    return _Durations(back_within=back_within, redundant_within=redundant_within, away_s=away_s, ttl=ttl)
 
 
 def _step(

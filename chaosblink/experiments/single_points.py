@@ -42,9 +42,8 @@ def _generate(parts: Parts) -> Iterator[Experiment]:
         for suffix in take_away_faults():
             yield make_experiment(parts, name, suffix, f"a server of {name}", victim=f"{component}/any")
     place = "node" if parts.in_cluster else "machine"
-    stores_with_a_leader = [
-        components.SERVER_CLASSES[component] for component in parts if components.SERVER_CLASSES[component].leading
-    ]
+    products = [components.SERVER_CLASSES[component] for component in parts]
+    stores_with_a_leader = [product for product in products if product.leading]  # that is its word for the role
     for suffix in take_away_faults(together=True):
         for group in parts.content.get(GROUPS, {}):
             yield make_experiment(parts, group, suffix, f"the group {group}", group=group)
@@ -61,11 +60,8 @@ def _generate(parts: Parts) -> Iterator[Experiment]:
 def one_server_placeholder(name: str, parts: Parts) -> Experiment | None:
     """Return a placeholder for a name like `server-db1-kill`: pods are known only in their cluster."""
     subject, suffix = split_name(name)
-    if (
-        not subject.startswith(f"{ONE_SERVER_PREFIX}-")
-        or suffix not in take_away_faults(together=True)
-        or parts.managed
-    ):
+    names_one_server = subject.startswith(f"{ONE_SERVER_PREFIX}-") and suffix in take_away_faults(together=True)
+    if not names_one_server or parts.managed:  # a managed service hides its servers
         return None
     return make_experiment(parts, subject, suffix, subject.removeprefix(f"{ONE_SERVER_PREFIX}-"))
 
@@ -101,10 +97,10 @@ def split_name(name: str) -> tuple[str, str]:
 
 def _expand_placeholder(planned: Experiment, target: FileTarget) -> list[Experiment]:
     """Return the experiments for a placeholder: one for each server, or for the one that it names."""
-    is_placeholder = (
-        isinstance(planned, SinglePointExperiment) and not {"victim", "group"} & _take_away_arguments(planned).keys()
-    )
-    if not is_placeholder:
+    if not isinstance(planned, SinglePointExperiment):
+        return [planned]
+    has_its_victims = {"victim", "group"} & _take_away_arguments(planned).keys()
+    if has_its_victims:
         return [planned]
     subject, suffix = split_name(planned.name)
     by_name: dict[str, Experiment] = {}
@@ -130,9 +126,8 @@ def _checked_against_victims(planned: SinglePointExperiment, target: FileTarget)
     else:
         may_stop = bool(victims) and all(server_groups.names_of(target, each) & accepted for each in victims)
     tags = (*planned.tags, MAY_STOP_TAG) if may_stop else planned.tags
-    basic_faults = recording_traits.of_fault(
-        arguments["fault"]
-    ).builds_on  # what each server must allow, such as `kill`
+    # The fault is made of basic ones, such as `kill`, which each server must allow.
+    basic_faults = recording_traits.of_fault(arguments["fault"]).builds_on
     reasons = []
     if isinstance(target, HostsTarget):
         reasons = [target.cannot_hit(victim.name, fault) for victim in victims for fault in basic_faults]

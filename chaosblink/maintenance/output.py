@@ -44,9 +44,8 @@ class LineFilter:
     def feed(self, data: bytes) -> list[bytes]:
         """Return the lines that this data completes."""
         *lines, rest = _FULL_SCREEN.sub(_drop_full_screen, self._unfinished_line + data).split(b"\n")
-        self._unfinished_line = rest[
-            -MAX_LINE_BYTES - 2 :
-        ]  # enough to see that a line is too long, even without a final \r
+        # Enough to see that a line is too long, even without a final \r.
+        self._unfinished_line = rest[-MAX_LINE_BYTES - 2 :]
         return [kept for line in lines if (kept := self._recordable(line)).strip()]
 
     def _recordable(self, line: bytes) -> bytes:

@@ -1,10 +1,10 @@
 """The Chaos Toolkit action of `chaosblink watch`: lets the user's maintenance begin, and records what it does.
 
 The maintenance runs in another process, and reports through a folder, the mailbox. Its output goes to the round's
-timeline, with each server's version and start time before and after it. `add_event` adds an event to that timeline.
+timeline, with each server's version and start time before and after it.
 
 The timeline treats the maintenance as a fault, which is `injecting`, has `bitten` (taken effect), and is `reverted`.
-A store is *unseen*, or out of our sight, if the maintenance has moved it or locked us out (`sight`).
+A store is *unseen*, or out of our sight, if the maintenance has moved it or locked us out.
 """
 
 from __future__ import annotations
@@ -56,6 +56,7 @@ def watch(longest_s: float, redundant_within: float) -> None:
     fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS_KEY}/*", "victims": []}
     for event in ("injecting", "bitten"):
         add_event("fault", fault | {"event": event}, listener.ready_at_ns)
+    # The maintenance may replace containers and certificates, so keep ours up to date. These chores survive errors.
     with (
         repeating_in_background(
             partial(_refresh_container_addresses, target), RELOCATE_EVERY_S, PlatformError, ends_within=10
@@ -91,9 +92,7 @@ def _wait_until_redundant(target: Target, within: float) -> None:
         if why and now > reported_at + _REPORT_EVERY_S:
             reported_at = now
             left_s = within - (now - began)
-            add_event(
-                "mark", {"text": f"waiting up to {left_s:.0f} s for every server to be back: {why}", TO_USER: True}
-            )
+            _tell_user(f"waiting up to {left_s:.0f} s for every server to be back: {why}")
         why = _why_not_redundant(target, unseen)
         return not why
 
@@ -101,7 +100,12 @@ def _wait_until_redundant(target: Target, within: float) -> None:
     with repeating_in_background(refresh_unseen, _LOOK_EVERY_S), suppress(Timeout):
         until(is_redundant, within, "every server is back", every=0.2)
     for line in unseen_stores.unlisted_member_warnings(target, unseen):
-        add_event("mark", {"text": f"warning: {line}", TO_USER: True})
+        _tell_user(f"warning: {line}")
+
+
+def _tell_user(text: str) -> None:
+    """Add a line to the timeline, which the run then prints."""
+    add_event("mark", {"text": text, TO_USER: True})
 
 
 def _why_not_redundant(target: Target, unseen: list[str]) -> str:

@@ -47,10 +47,9 @@ class _Tap(NamedTuple):
 
 def run_and_transcribe(words: Sequence[str], folder: Path, on_start: Callable[[], None]) -> Ending:
     """Run the command, send its lines to the mailbox in `folder`, and return how it ended."""
-    # With HOLDER, the command may use our own commands, such as `switchover`, on the platform that the run holds.
-    variables = environment.CALLERS_ENVIRONMENT | {
-        name: os.environ[name] for name in (HOLDER_VARIABLE,) if name in os.environ
-    }
+    variables = dict(environment.CALLERS_ENVIRONMENT)
+    if HOLDER_VARIABLE in os.environ:  # lets the command use ours, such as `switchover`, although the run has the lock
+        variables[HOLDER_VARIABLE] = os.environ[HOLDER_VARIABLE]
     with ExitStack() as terminal_closer, ExitStack() as copy_closer:
         try:
             process, taps = _start(words, variables, terminal_closer, copy_closer)

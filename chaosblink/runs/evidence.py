@@ -26,7 +26,7 @@ from chaosblink.system.redaction import without_known_secrets
 
 
 def ask_server_states(target: Target) -> dict[str, object]:
-    """Ask every server for its state, and return the data of a STATES event. No error ends the round."""
+    """Ask every server for its state, and return the data of a `states` event. No error ends the round."""
     by_component = []
     with suppress(Exception), ThreadPoolExecutor() as pool:  # a cluster's API may be away
         by_component = list(pool.map(partial(_ask_component, target), target.components()))

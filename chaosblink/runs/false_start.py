@@ -41,9 +41,8 @@ def raising_if_cpu_saturated(go_file: Path) -> Iterator[None]:
     `go_file` is the file in the round's folder that the run creates to release the fault.
     """
     began = time.monotonic_ns()
-    waited_before_us = (
-        cpu_pressure_us()
-    )  # the kernel's total of the time that tasks waited for a CPU; None if it has none
+    # This is the kernel's total of the time that tasks waited for a CPU; None if it has none.
+    waited_before_us = cpu_pressure_us()
     try:
         yield
     except (Timeout, PlatformError) as error:

@@ -44,9 +44,8 @@ class FaultHold:
         self._monitor = monitor
         self._bound_s = bound_s
         self._patience_s = patience_s
-        fewest_probes_ns = int(
-            (MIN_GOOD_OPERATIONS + 1) * slowest_ms * 1e6
-        )  # a client needs MIN_GOOD_OPERATIONS successes in a row
+        # A client needs MIN_GOOD_OPERATIONS successes in a row.
+        fewest_probes_ns = int((MIN_GOOD_OPERATIONS + 1) * slowest_ms * 1e6)
         self._proof_ns = max(MAX_WINDOW_NS, fewest_probes_ns)
         """How long the slowest client needs to prove that it is served again."""
         self._victims: set[str] = set()

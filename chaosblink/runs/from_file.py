@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import platform
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 
@@ -94,15 +94,11 @@ def check(platform_name: str, file: Path, progress: Progress, yes: bool = False)
         return from_job.check(platform_name, file, parts, progress, yes)
     if not parts.in_cluster:
         consent.require_for_requests(parts, state_folder_of(file), yes)
-    opening = (
-        nullcontext(_target_in_pod(platform_name)) if parts.in_cluster else _prepared_target(file, parts, progress)
-    )
-    with opening as target:
+    with _in_pod(platform_name) if parts.in_cluster else _prepared_target(file, parts, progress) as target:
         default_experiments = resolver.choose(Options(), target.parts).possible
         with renewing_credentials(target), target.hold(), passwords.stop_at_first_refusal():
-            preflight.check_platform(
-                target, progress, worst_case_duration_s(default_experiments, target.parts, rounds=1)
-            )
+            run_s = worst_case_duration_s(default_experiments, target.parts, rounds=1)
+            preflight.check_platform(target, progress, run_s)
             for rule in apply_rules(target):
                 if rule.status == FAIL:
                     progress(f"warning: {rule.line()}")
@@ -119,11 +115,7 @@ def rollback(platform_name: str, file: Path) -> int:
         from chaosblink.runs import from_job
 
         return from_job.rollback(platform_name, file, parts)
-    opening = (
-        nullcontext(_target_in_pod(platform_name))
-        if parts.in_cluster
-        else _locked_target(file, usable_entries(parts), files={})
-    )
+    opening = _in_pod(platform_name) if parts.in_cluster else _locked_target(file, usable_entries(parts), files={})
     with opening as target, target.hold(), renewing_credentials(target):
         click.echo("\n".join(undo_all(target)) or "no fault was left")
         notes = scratch.notes_on_platform(target)
@@ -157,9 +149,9 @@ def refuse_if_nothing_runs(file: Path, parts: Parts, resolved: resolver.Resolved
             passwords.stop_at_first_refusal(),
         ):
             unsupported_modes = [
-                line for kind in parts for line in file_agreement.unsupported_mode_problems(target, kind)
+                line for component in parts for line in file_agreement.unsupported_mode_problems(target, component)
             ]
-    raise_if_any(unsupported_modes)  # raises only if there are any
+    raise_if_any(unsupported_modes)
     for_described_servers = [each for each in resolved.experiments if each.component in parts]
     worth_explaining = for_described_servers or resolved.experiments
     why = "; ".join(dict.fromkeys(resolved.refusals[each.name] for each in worth_explaining))
@@ -176,6 +168,11 @@ def _target_in_pod(platform_name: str) -> FileTarget:
     target = open_target(platform_name)
     assert isinstance(target, FileTarget)
     return target
+
+
+def _in_pod(platform_name: str) -> AbstractContextManager[FileTarget]:
+    """Return that target for a `with` block. Unlike servers outside a cluster, it needs no preparation."""
+    return nullcontext(_target_in_pod(platform_name))
 
 
 @contextmanager
@@ -195,13 +192,13 @@ def _prepared_target(file: Path, parts: Parts, progress: Progress, injects: bool
         Guardian(target.state, lambda: target).remove_closed_entries()  # drops the undone faults from the journal
         with locks.lock_servers(target):  # first, because another run may have stopped a server
             target.check_found(injects)
-            target.services()
+            target.services()  # reads the accounts, so that a missing one fails here
             yield target
 
 
 def _report_subject(parts: Parts) -> str:
     """Return the platform's name in the report's title: that of its store if it has only one."""
-    titles = [components.SERVER_CLASSES[kind].title for kind, part in parts.items() if part.product.has_data]
+    titles = [components.SERVER_CLASSES[component].title for component, part in parts.items() if part.product.has_data]
     return f"your {titles[0] if len(titles) == 1 else 'platform'}"
 
 
@@ -220,22 +217,19 @@ def _check_and_run(
     versions = {"kubernetes": target.version()} if in_cluster(target) else {}
     with renewing_credentials(target):
         with target.hold():
-            checked = preflight.check_platform(
-                target, progress, worst_case_duration_s(resolved.possible, parts, options.rounds)
-            )
+            run_s = worst_case_duration_s(resolved.possible, parts, options.rounds)
+            checked = preflight.check_platform(target, progress, run_s)
             rules = rule_verdicts.apply_until_settled(target, progress) if needs_rules else []
         if options.find_load and rule_verdicts.failing_rule_names(rules):  # no load could pass
             click.echo("\n".join(each.line() for each in rules if rule_verdicts.failing_rule_names([each])))
             return EXIT_BROKEN
-        # The run reads these two from the target: its promises, and what run.json says about the platform.
-        target.promised = resolver.resolve_on_platform(
-            target, chosen, options
-        ).promises  # a second run of --confirm keeps them
-        target.checked = {
+        # The run reads its promises from the target, so that a second run of --confirm has the same ones.
+        target.promised = resolver.resolve_on_platform(target, chosen, options).promises
+        target.checked = {  # what run.json will say about the platform
             "target": f"{place}/{target.name}",  # runs are compared only if their targets are equal
             WORDS: {"platform": _report_subject(parts)},
-            "versions": {kind: each.version for kind, each in checked.items()} | versions,
-            "settings": {kind: each.settings for kind, each in checked.items() if each.settings},
+            "versions": {component: each.version for component, each in checked.items()} | versions,
+            "settings": {component: each.settings for component, each in checked.items() if each.settings},
             "warnings": [line for each in checked.values() for line in each.warnings],
         }
         store_rules = partial(rule_verdicts.write_verdicts, rules, f"chaosblink conformance {target.options}")

@@ -100,10 +100,10 @@ def _check_servers(target: FileTarget, component: str, run_s: float) -> Componen
             nodes = ", ".join(without_agent)
             result.problems.append(f"{component}: no agent is ready on {nodes}; run `chaosblink allow` again")
     try:
-        if refused := file_agreement.unsupported_mode_problems(target, component) or list(
-            file_agreement.address_problems(target, component)
-        ):
-            result.problems += refused
+        mistakes = file_agreement.unsupported_mode_problems(target, component)
+        mistakes = mistakes or list(file_agreement.address_problems(target, component))
+        if mistakes:
+            result.problems += mistakes
             return result
         troubles = file_agreement.lasting_troubles(target, component, STEADY_WITHIN_S)
         member_problems: list[str] = []
@@ -120,8 +120,8 @@ def _check_servers(target: FileTarget, component: str, run_s: float) -> Componen
         elif stores.store_class_of(component):  # it is a store
             leader = _find_leader(target, servers, instances)
             _remove_leftover_data(target, component, result)
-            demand = RunRequirements(run_s, parse_seconds(target.parts[component].back_within))
-            _check_store(target, spec, leader, demand, result)
+            requirements = RunRequirements(run_s, parse_seconds(target.parts[component].back_within))
+            _check_store(target, spec, leader, requirements, result)
         if not result.problems:
             result.warnings += member_warnings
         result.warnings += target.advice.warnings(component)
@@ -151,7 +151,7 @@ def _check_logins(logins: Logins, result: ComponentCheck) -> None:
 
 def _remove_leftover_data(target: FileTarget, component: str, result: ComponentCheck) -> None:
     """Remove the data that a killed run has left in this store."""
-    notes = [note for note in scratch.notes_on_platform(target) if note.kind == component]
+    notes = [note for note in scratch.notes_on_platform(target) if note.component == component]
     failures = scratch.remove_noted_data(target, notes, within=0)
     result.warnings += [f"an earlier run has left {line}" for line in failures]
     remaining = scratch.notes_on_platform(target)
@@ -159,16 +159,17 @@ def _remove_leftover_data(target: FileTarget, component: str, result: ComponentC
 
 
 def _check_store(
-    target: FileTarget, spec: Spec, leader: Instance, demand: RunRequirements, result: ComponentCheck
+    target: FileTarget, spec: Spec, leader: Instance, requirements: RunRequirements, result: ComponentCheck
 ) -> None:
-    """Check that writes are harmless to the store, and only then try one. `demand` is what the run will ask of it."""
+    """Check that writes are harmless to the store, and only then try one."""
     component = leader.component
-    [store_name] = [
-        store_name for store_name in stores.names_on_platform(spec) if store_name.partition("-")[0] == component
-    ]
+    # A store's name may end with the number of its replica set, and an entry of the file has only one set.
+    [store_name] = [name for name in stores.names_on_platform(spec) if name.partition("-")[0] == component]
     store = stores.store_named(spec, store_name)
     result.connection_budget = clients_budget.connections_allowed(spec, store_name)
-    concerns = dict.fromkeys(store.concerns(leader, demand))  # an Obstacle forbids the run; other concerns only warn
+    concerns = dict.fromkeys(
+        store.concerns(leader, requirements)
+    )  # an Obstacle forbids the run; other concerns only warn
     result.warnings += [f"{component}: {each.text}" for each in concerns if not isinstance(each, Obstacle)]
     if obstacles := [f"{component}: {each.text}" for each in concerns if isinstance(each, Obstacle)]:
         result.problems += obstacles
@@ -183,7 +184,8 @@ def _check_store(
         notes = [note for note in scratch_ledger.notes_for_clients(target, test_write) if note.store == store_name]
         failures = scratch.remove_noted_data(target, notes, scratch.QUICK_CLEAN_WITHIN_S)
         result.problems += [f"{component}: could not remove {line}; {scratch.RETRY_ADVICE}" for line in failures]
-    result.version, result.settings = store.version(leader), store.settings(leader)
+    result.version = store.version(leader)
+    result.settings = store.settings(leader)
 
 
 def _wait_for_followers(store: Store, leader: Instance, servers: list[Instance]) -> None:

@@ -14,7 +14,7 @@ from pathlib import Path
 import msgspec
 
 from chaosblink.clients.locust import DEFAULT_USERS
-from chaosblink.clients.paths import plugin_for_path as kind_of_path
+from chaosblink.clients.paths import plugin_for_path
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import USER_PATH_PREFIX, client_kind_of, store_of
 from chaosblink.instances import PlatformError
@@ -62,8 +62,10 @@ class Rates:
     """The factor on the usual intervals, which is above 1 on a machine with few spare cores."""
     users: int = DEFAULT_USERS
     think_s: float = THINK_S
+    """The mean pause of Locust's `users`."""
     paths: dict[str, PathRate] = field(default_factory=dict)
     spare_cores: float | None = None
+    """The estimate from which the pace was chosen; None if the servers' machines could not be measured."""
     given: dict[str, float] = field(default_factory=dict)
     """The rates that the platform's settings state, by their keys."""
     load: float = 0.0
@@ -126,14 +128,14 @@ class Rates:
     def _factor(self, path: PathSpec) -> float:
         """Return the factor on a path's usual interval. One that checks a password is slowed as much as the logins."""
         # A patient path, whose writes wait for their answer without a deadline, is slowed to a half at most.
-        pace = min(self.pace, HALF_PACE) if path.patient else interval_factor(path.interval_ms, self.pace)
-        client_kind = kind_of_path(path.path)
-        if client_kind and client_kind.checks_a_password:
+        paced_factor = min(self.pace, HALF_PACE) if path.patient else interval_factor(path.interval_ms, self.pace)
+        plugin = plugin_for_path(path.path)
+        if plugin and plugin.checks_a_password:
             login = self.paths.get(LOGIN_PATH)
             login_factor = login.interval_ms / login.usual_ms if login else 0
-            return login_factor if login_factor > self.pace else pace
+            return login_factor if login_factor > self.pace else paced_factor
         rate = self.paths.get(path.path) or self.paths.get(without_set_number(path.path))
-        return rate.interval_ms / rate.usual_ms if rate else pace
+        return rate.interval_ms / rate.usual_ms if rate else paced_factor
 
 
 def parse_load_option(text: str) -> tuple[float, bool]:

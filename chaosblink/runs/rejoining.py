@@ -38,9 +38,8 @@ def recording_redundancy(
     settings = methods.FileSettings(target.parts.content).settings(component, experiment.name)
     within = settings.redundant_within
     poller = _RedundancyPoller(components.for_target(target, component), Tail(timeline), add_event)
-    with repeating_in_background(
-        poller.poll, EVERY_S, Exception, ends_within=within
-    ):  # client libraries raise their own types
+    # Every exception is ignored, because client libraries raise their own types.
+    with repeating_in_background(poller.poll, EVERY_S, Exception, ends_within=within):
         yield
 
     def is_over() -> bool:

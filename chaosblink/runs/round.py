@@ -50,7 +50,7 @@ def run_rounds(
         raise PlatformError(experiment.why_broken)
     # The platform's plug-in may have to prepare each round, for example by moving the victims to another node.
     prepare = partial(extras.for_target(target).prepare, experiment.content.get("controls", []), run / experiment.name)
-    needs_preparation = prepare()  # this call prepares the first round
+    needs_preparation = prepare()  # prepares the first round, and says whether the later ones need it too
     if needs_preparation and login_handover:
         login_handover.stop()  # the preparation may interrupt logins on purpose
     background = BackgroundClients(target, run, experiment, login_handover, rates)
@@ -60,11 +60,7 @@ def run_rounds(
         # These two run after the background clients have ended and added their lines to the rounds' files.
         running.callback(evidence.redact_and_seal, folders)
         running.callback(evidence.write_event_logs, folders)
-        with (
-            _false_start_if_recording_fails(background.watchdog, run, first),
-            false_start.raising_if_cpu_saturated(folders[0] / GO_FILE),
-        ):
-            running.enter_context(background)
+        _start_background_clients(background, running, run, first)
         for current, folder in zip(planned, folders, strict=True):
             progress(_announcement(current, planned[-1].round, experiment))
             with _false_start_if_recording_fails(background.watchdog, run, current):
@@ -83,13 +79,24 @@ def run_rounds(
         background.wait_until_still_normal()
 
 
+def _start_background_clients(
+    background: BackgroundClients, running: ExitStack, run: Path, first: PlannedRound
+) -> None:
+    """Start the clients, which stop when `running` closes. A failure may be a false start of the first round."""
+    with (
+        _false_start_if_recording_fails(background.watchdog, run, first),
+        false_start.raising_if_cpu_saturated(run / first.folder / GO_FILE),
+    ):
+        running.enter_context(background)
+
+
 @contextmanager
 def _false_start_if_recording_fails(watchdog: RecorderWatchdog, run: Path, current: PlannedRound) -> Iterator[None]:
     """Turn an error before the round's fault into FalseStart if a recorder has died, or our disk was full."""
     try:
         yield
     except Exception as error:  # a full disk causes errors of any type
-        fault_was_released = (run / current.folder / GO_FILE).exists()
+        fault_was_released = (run / current.folder / GO_FILE).exists()  # we create it to let the fault begin
         if fault_was_released or not (damage := watchdog.damage(error)):
             raise
         wait_for_disk_space(run)

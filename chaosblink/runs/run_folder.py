@@ -177,9 +177,8 @@ def write_and_print_report(folder: Path, earlier: EarlierRuns | None = None) -> 
     if is_new:
         print_run_summary(folder)
     click.echo(f"report: {page}")
-    is_confirming_run = folder.name.endswith(
-        SECOND_RUN_SUFFIX
-    )  # the second run of `--confirm` does not change the verdict
+    # The second run of `--confirm` does not change the verdict.
+    is_confirming_run = folder.name.endswith(SECOND_RUN_SUFFIX)
     if os.environ.get(_VERDICT_FILE) and not is_confirming_run:
         write_verdict_file(decide(folder).word, page)
 

@@ -51,11 +51,10 @@ def cleaning_up_afterwards(
     """
     writer_specs: list[Spec] = []
     within = USUAL_CLEAN_WITHIN_S
+    record_deletions = partial(_record_policy_deletions, target, background, writer_specs)
     try:
         # This chore ignores every exception, because client libraries raise their own types.
-        with repeating_in_background(
-            partial(_record_policy_deletions, target, background, writer_specs), POLICY_CHECK_EVERY_S, Exception
-        ):
+        with repeating_in_background(record_deletions, POLICY_CHECK_EVERY_S, Exception):
             yield writer_specs
     except KeyboardInterrupt:
         within = QUICK_CLEAN_WITHIN_S
@@ -104,8 +103,8 @@ def _unseen_stores(writer_specs: list[Spec]) -> dict[str, UnseenStore]:
 
 def _remove_from_moved_stores(target: Target, writer_specs: list[Spec], unseen: dict[str, UnseenStore]) -> list[str]:
     """Remove these clients' data where their service has moved to, and return a line for each leftover."""
-    leftovers: dict[str, None] = {}
-    new_leaders = unseen_stores.servers_to_read([], unseen)
+    leftovers: dict[str, None] = {}  # an ordered set
+    new_leaders = unseen_stores.servers_to_read(listed=[], unseen=unseen)
     for leader in new_leaders:
         servers = components.for_target(target, leader.component)
         roles = {servers.role(each) for each in servers.instances()}
@@ -115,7 +114,7 @@ def _remove_from_moved_stores(target: Target, writer_specs: list[Spec], unseen: 
             note
             for spec in writer_specs
             for note in scratch_ledger.notes_for_clients(target, spec)
-            if note.kind == servers.name
+            if note.component == servers.name
         )
         for note in notes:
             try:
@@ -151,24 +150,25 @@ def remove_noted_data(target: Target, notes: list[ScratchNote], within: float) -
     """Remove this data, retrying each store for `within` seconds. Return a line with the reason for each leftover."""
     leftovers: dict[str, None] = {}
     for store in dict.fromkeys(note.store for note in notes):
-        due = [note for note in notes if note.store == store]
+        notes_to_do = [note for note in notes if note.store == store]
+        # Each attempt shortens that list, so only what is left is retried or reported.
         retrying = tenacity.Retrying(stop=tenacity.stop_after_delay(within), wait=tenacity.wait_fixed(1), reraise=True)
         try:
-            retrying(_clean_store, target, due)
+            retrying(_clean_store, target, notes_to_do)
         except Exception as error:  # client libraries raise their own types
-            leftovers |= dict.fromkeys(f"{describe_data(note)} ({one_line(error)})" for note in due)
+            leftovers |= dict.fromkeys(f"{describe_data(note)} ({one_line(error)})" for note in notes_to_do)
     return list(leftovers)
 
 
 def describe_data(note: ScratchNote) -> str:
     """Return what the data is, and where."""
-    store = stores.store_class_of(note.kind) or stores.Store
-    return f"{store.scratch.format(run=note.run)} in {note.kind}"
+    store = stores.store_class_of(note.component) or stores.Store
+    return f"{store.scratch.format(run=note.run)} in {note.component}"
 
 
 def other_platform_warning(note: ScratchNote) -> str:
     """Return a sentence about data on servers that the present platform file does not describe."""
-    entry = note.platform[note.kind]
+    entry = note.platform[note.component]
     place = ", ".join(f"{key} {entry[key]}" for key in note.place_keys if key in entry)
     advice = "use `chaosblink rollback` with its platform file"
     return f"an earlier run may have left {describe_data(note)} ({place}); {advice}"
@@ -176,7 +176,7 @@ def other_platform_warning(note: ScratchNote) -> str:
 
 def _clean_store(target: Target, notes_to_do: list[ScratchNote]) -> None:
     """Remove the data of one store, and take each note off the list when it is done."""
-    servers = components.for_target(target, notes_to_do[0].kind)
+    servers = components.for_target(target, notes_to_do[0].component)
     leading_role = servers.leading or "active"  # in a store without a leader, every working server is `active`
     leaders = [each for each in servers.instances() if servers.role(each) == leading_role]
     can_write = len(leaders) == 1 or (leaders and servers.all_write)

@@ -28,28 +28,29 @@ class ScratchNote:
     """A note that one client process has written test data to one store."""
 
     store: str
-    """The store's kind, with a number if it has several replica sets: `KIND-2`."""
+    """The store's component, with a number if it has several replica sets: `COMPONENT-2`."""
     run: str
     """The id of the client process, which is part of the names of its data."""
     paths: list[str]
-    """The names of the process's clients, such as `KIND/fresh`."""
+    """The names of the process's clients, such as `STORE/fresh`."""
     platform: dict[str, Any]
-    """The content of the platform file at that time, which lists the user's servers in one entry for each kind."""
+    """The content of the platform file at that time, which lists the user's servers in one entry per component."""
 
     @property
-    def kind(self) -> str:
+    def component(self) -> str:
+        """The store's name without the number of its replica set."""
         return self.store.partition("-")[0]
 
     @property
     def place_keys(self) -> tuple[str, ...]:
         """The keys of the store's entry that decide where the data is."""
-        store_class = stores.store_class_of(self.kind) or stores.Store  # its plug-in may have been uninstalled
+        store_class = stores.store_class_of(self.component) or stores.Store  # its plug-in may have been uninstalled
         return (*LOCATION_KEYS, *store_class.place_keys)
 
     def is_on(self, target: Target) -> bool:
         """Return whether the target's file describes the place of this data."""
-        entry_then = self.platform[self.kind]
-        entry_now = target.settings.get(self.kind, {})
+        entry_then = self.platform[self.component]
+        entry_now = target.settings.get(self.component, {})
         return all(entry_then.get(key) == entry_now.get(key) for key in self.place_keys)
 
 
@@ -60,7 +61,7 @@ def notes_for_clients(target: Target, spec: Spec) -> list[ScratchNote]:
         ScratchNote(store, spec.run, paths, redacted_values(target.settings))
         for store in stores.names_on_platform(spec)
     ]
-    return [note for note in notes if not spec.states(note.kind, "data_may_stay")]
+    return [note for note in notes if not spec.states(note.component, "data_may_stay")]
 
 
 def add_notes(target: Target, spec: Spec, only: str = "") -> None:

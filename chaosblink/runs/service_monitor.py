@@ -160,9 +160,8 @@ def _why_not_served(client: Client, since: int, now: int) -> str:
     longest_silence_ms = LAG_MS + 2 * client.interval_ms if client.is_prober else client.pause_ms
     if not operations or now - max(op.end for op in operations) > longest_silence_ms * 1e6:
         return f"{client.title} gets no answer"
-    if errors := service.errors_in_last_window(
-        replace(client, operations=operations), strays=0
-    ):  # no stray failure is tolerated
+    # No stray failure is tolerated.
+    if errors := service.errors_in_last_window(replace(client, operations=operations), strays=0):
         return str(errors)
     for request, its_operations in client.by_request().items():
         if its_operations[-1].outcome != "ok":

@@ -30,7 +30,7 @@ def observer_spec(target: Target, folder: Path, focus: list[str], book: str = ""
     intervals.
     """
     local_processes = {instance.name: target.local_process_location(instance) for instance in target.instances()}
-    focus_is_narrow = focus and SERVERS_KEY not in focus  # SERVERS stands for the whole platform
+    focus_is_narrow = focus and SERVERS_KEY not in focus  # SERVERS_KEY stands for the whole platform
     platform_extras = extras.for_target(target)
     return ObserverSpec(
         folder=str(folder),

@@ -123,20 +123,19 @@ class Chaos:
         if self._enclosing_run:
             pytest.skip("chaos.during needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:
-            run = yield from self._start(
-                stack, [*self._run_options(), "--rounds=1", "--", experiment], holds_fault=True
-            )
+            arguments = [*self._run_options(), "--rounds=1", "--", experiment]
+            run = yield from self._start(stack, arguments, holds_fault=True)
+            # A fault is `bitten` when it has taken effect, and `reverted` when it has been undone.
             is_running = yield from run.wait_in_steps(lambda: fault_events(run, "bitten"))
             if not is_running:
                 yield from self._release_and_await_result(run)  # usually raises the run's own reason
                 raise AssertionError("no fault was injected, so the block was not run")
-            results: list[Result] = []
+            results: list[Result] = []  # the fault shares this list, and finds its result there after the block
             victims = list(fault_events(run, "bitten")[0]["victims"])
             error = yield fault_class(run, victims, results)  # the test's block runs here
             ended_too_early = fault_events(run, "reverted") or run.process.poll() is not None
-            results.append(
-                (yield from self._release_and_await_result(run))
-            )  # the data is checked, whatever the block found
+            # The data is checked, whatever the block found.
+            results.append((yield from self._release_and_await_result(run)))
             if ended_too_early and error is None:
                 raise AssertionError("the fault ended before the block did: shorten the block, or raise the `ttl`")
 
