@@ -128,6 +128,7 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
 def read_choices(choices: dict[str, Any]) -> tuple[Options, EarlierRuns]:
     """Return the options of `run` and its earlier runs. Read the promises too, so that a mistake shows early."""
     from chaosblink.judgement import promises
+    from chaosblink.publish.earlier import EarlierRuns
 
     promises.load()
     if choices["find_load"] and was_typed("result"):
