@@ -18,7 +18,7 @@ from locust import User, task
 
 from chaosblink.history import Arrival, ArrivalOutcome, Event, append_records
 from chaosblink.recording.files import ARRIVALS, TIMELINE
-from chaosblink.system.child_process import raise_priority
+from chaosblink.system.own_process import raise_priority
 
 RETRY_AFTER_S = 1.0
 """The mean pause before a person tries again."""

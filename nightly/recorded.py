@@ -25,7 +25,7 @@ from chaosblink.report import conditions
 from chaosblink.report.json_text import flatten_json
 from chaosblink.report.overview import summary
 from chaosblink.report.overview.fault_view import figure_and_small_print
-from chaosblink.system.redaction import SECRET_ARGUMENT
+from chaosblink.system.secret_patterns import SECRET_ARGUMENT
 from nightly import rules
 from nightly.nights import Night
 from nightly.parts import Experiments

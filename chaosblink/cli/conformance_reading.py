@@ -122,7 +122,7 @@ def _isolated_environment(variables: Mapping[str, str]) -> Iterator[None]:
 def _entries_with_rules(file: Path) -> Parts:
     """Return only the entries that have rules, so that no other server or secret is touched."""
     from chaosblink import components
-    from chaosblink.conformance.live import rules_of
+    from chaosblink.conformance.rule_catalog import rules_of
     from chaosblink.platforms.file import platform_file
     from chaosblink.platforms.file.file_schema import RULES_OFF
 

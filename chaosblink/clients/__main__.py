@@ -22,11 +22,13 @@ import uvloop
 from chaosblink.clients import budget, stores
 from chaosblink.clients.address_book import follow_address_book, update_instances
 from chaosblink.clients.paths import make_client
-from chaosblink.clients.prober import PatientProber, Prober, Recorder, record_own_stalls
+from chaosblink.clients.patient_prober import PatientProber
+from chaosblink.clients.prober import Prober
+from chaosblink.clients.recorder import Recorder, record_own_stalls
 from chaosblink.clients.spec import Spec, read_spec
 from chaosblink.history import store_of
 from chaosblink.instances import PlatformError
-from chaosblink.system.child_process import raise_priority, silence_tls_aborts, watch_for_stop
+from chaosblink.system.own_process import raise_priority, silence_tls_aborts, watch_for_stop
 
 FLUSH_S = 0.2
 """Seconds between two writes of the history. At most this much is lost when the process is killed."""
@@ -41,10 +43,10 @@ async def run(spec: Spec) -> None:
     stopping = asyncio.Event()
     silence_tls_aborts(asyncio.get_running_loop())
     recorder = Recorder(File(spec.folder), [path.path for path in spec.paths])
-    probers = _probers(spec, recorder)
+    probers = _make_probers(spec, recorder)
     background_tasks = [
         asyncio.create_task(watch_for_stop(stopping)),  # sets `stopping` at a signal, or when the parent is gone
-        asyncio.create_task(record_own_stalls(recorder)),  # records when this process itself is late
+        asyncio.create_task(record_own_stalls(recorder)),
         asyncio.create_task(_print_status(recorder)),
         asyncio.create_task(
             follow_address_book(spec.book, partial(update_instances, spec.instances))
@@ -55,7 +57,9 @@ async def run(spec: Spec) -> None:
     async with asyncio.TaskGroup() as group:
         for number, prober in enumerate(probers):
             group.create_task(prober.run(first_start_ns + number * starts_apart_ns, stopping))
-        flushing = group.create_task(_flush(recorder))  # its error ends the process, so that the parent notices
+        flushing = group.create_task(
+            _flush_regularly(recorder)
+        )  # its error ends the process, so that the parent notices
         await stopping.wait()  # even with no path to run, because the parent takes an early exit for a crash
         flushing.cancel()
     for task in background_tasks:
@@ -64,19 +68,19 @@ async def run(spec: Spec) -> None:
     _print(recorder.status())
 
 
-def _probers(spec: Spec, recorder: Recorder) -> list[Prober]:
+def _make_probers(spec: Spec, recorder: Recorder) -> list[Prober]:
     """Return a prober for each path, limited to its share of the connections that its store allows us."""
     id_prefix = f"{time.monotonic_ns() // 1_000_000:x}"  # the start time tells our ids from other processes'
     probers = []
     for requested in spec.paths:
-        path, most_open = budget.fit_to_budget(spec, requested)
+        path, max_in_flight = budget.fit_to_budget(spec, requested)
         prober_class = PatientProber if path.patient else Prober
         client = make_client(spec, path)
-        probers.append(prober_class(path, client, recorder, id_prefix, most_open))
+        probers.append(prober_class(path, client, recorder, id_prefix, max_in_flight))
     return probers
 
 
-async def _flush(recorder: Recorder) -> None:
+async def _flush_regularly(recorder: Recorder) -> None:
     while True:
         await asyncio.sleep(FLUSH_S)
         recorder.flush()
@@ -92,7 +96,7 @@ def _print(line: str) -> None:
     try:
         print(line, flush=True)
     except BrokenPipeError:
-        return  # the parent no longer reads; `watch` ends the process
+        return  # the parent no longer reads; `watch_for_stop` ends the process
 
 
 def main() -> int:

@@ -20,14 +20,14 @@ from pathlib import Path
 
 from chaosblink.clients import stores
 from chaosblink.clients.address_book import follow_address_book, update_instances
-from chaosblink.clients.prober import Recorder
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import PathSpec, Spec, read_spec
 from chaosblink.clients.stores import Acknowledged, Write
 from chaosblink.clients.workload import allowed_paths
 from chaosblink.history import UNANSWERED_REASON, UNUSED_LIBRARY_SUFFIX, Operation, Outcome, client_kind_of, store_of
 from chaosblink.instances import LIBRARIES_SETTING, Service
 from chaosblink.recording.files import STOCK_WRITES
-from chaosblink.system.child_process import watch_for_stop
+from chaosblink.system.own_process import watch_for_stop
 
 WRITE_EVERY_S = 0.25
 """Seconds between two writes."""
@@ -69,28 +69,29 @@ def run_application(
     write: Write,
     record: Callable[[Operation], object],
     stopping: threading.Event,
-    waiting: dict[str, int] | None = None,
+    pending_since: dict[str, int] | None = None,
 ) -> None:
     """Be one application: write until `stopping` is set, and record each write under the path `name`.
 
-    During a write, `waiting[name]` has its start, so that the caller can record a write that never returns.
+    During a write, `pending_since[name]` has its start, so that the caller can record a write that never returns.
     """
     number = 0
     failures_in_a_row = 0
-    waiting = {} if waiting is None else waiting
+    pending_since = {} if pending_since is None else pending_since
     while not stopping.wait(next_pause_s(failures_in_a_row)):
         number += 1
-        start = waiting[name] = time.monotonic_ns()
+        start = pending_since[name] = time.monotonic_ns()
         try:
             result = write()
+            outcome: Outcome = "ok"
             reason = ""
             failures_in_a_row = 0
         except Exception as error:  # an application would get any of these
             result = None
+            outcome = "fail"
             reason = type(error).__name__  # not the message, which may quote values
             failures_in_a_row += 1
-        del waiting[name]
-        outcome: Outcome = "fail" if reason else "ok"
+        del pending_since[name]
         end = time.monotonic_ns()
         server, stored_id = result if isinstance(result, Acknowledged) else ("", "")
         write_id = stored_id or f"{name}-{number}"
@@ -116,14 +117,16 @@ async def run(spec: Spec) -> None:
     loop = asyncio.get_running_loop()
     clients = stock_client_factories(spec)
     recorder = Recorder(Path(spec.folder), list(clients), STOCK_WRITES)
-    waiting: dict[str, int] = {}
+    pending_since: dict[str, int] = {}
 
     def record(operation: Operation) -> None:
         loop.call_soon_threadsafe(recorder.operation, operation)
 
     for name, connect in clients.items():
         write = await asyncio.to_thread(connect, spec)
-        threading.Thread(target=run_application, args=(name, write, record, stop_threads, waiting), daemon=True).start()
+        threading.Thread(
+            target=run_application, args=(name, write, record, stop_threads, pending_since), daemon=True
+        ).start()
     signal_watcher = asyncio.create_task(watch_for_stop(told_to_stop))
     address_follower = asyncio.create_task(follow_address_book(spec.book, partial(update_instances, spec.instances)))
     while not told_to_stop.is_set():
@@ -134,7 +137,7 @@ async def run(spec: Spec) -> None:
     stop_threads.set()
     signal_watcher.cancel()
     address_follower.cancel()
-    for name, start in waiting.copy().items():
+    for name, start in pending_since.copy().items():
         end = time.monotonic_ns()
         unanswered = Operation(
             name, "write", f"{name}-last", due=start, start=start, end=end, outcome="unknown", reason=UNANSWERED_REASON

@@ -12,6 +12,7 @@ goes to:
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import NamedTuple
 
 from chaosblink import components
 from chaosblink.clients.spec import PathSpec, Spec
@@ -35,27 +36,37 @@ def connections_allowed(spec: Spec, store: str) -> int:
     return int(users_budget or default)
 
 
-def fit_to_budget(spec: Spec, path: PathSpec) -> tuple[PathSpec, int]:
-    """Return the path with a pool that fits the budget, and how many of its operations may be open; 0 for no limit."""
+class FittedPath(NamedTuple):
+    """A path whose connections fit its store's budget."""
+
+    path: PathSpec
+    max_in_flight: int | None = None
+    """How many of its operations may be open at once; None if there is no such limit."""
+
+
+def fit_to_budget(spec: Spec, path: PathSpec) -> FittedPath:
+    """Shrink a path's pool, or limit its open operations, to its share of the budget."""
     if path.patient:
-        return path, 0
+        return FittedPath(path)
     store = store_of(path.path)
     budget = connections_allowed(spec, store)
     if not budget:
-        return path, 0
+        return FittedPath(path)
     pool_size = min(path.connections, (budget - RESERVED_CONNECTIONS) // 4)
-    if client_kind_of(path.path) == "persistent":
-        return replace(path, connections=pool_size), 0
+    if _has_pool(path):
+        return FittedPath(replace(path, connections=pool_size))
     writers_limit_themselves = components.SERVER_CLASSES[_component_of(store)].entry.counts_connections
     if writers_limit_themselves:
-        return path, 0
+        return FittedPath(path)
     stores_paths = [other for other in spec.paths if store_of(other.path) == store]
     patient_connections = sum(other.connections for other in stores_paths if other.patient)
-    unpooled_paths = [
-        other for other in stores_paths if not other.patient and client_kind_of(other.path) != "persistent"
-    ]
+    unpooled_paths = [other for other in stores_paths if not other.patient and not _has_pool(other)]
     remaining = budget - RESERVED_CONNECTIONS - pool_size - patient_connections
-    return path, max(1, remaining // len(unpooled_paths))
+    return FittedPath(path, max_in_flight=max(1, remaining // len(unpooled_paths)))
+
+
+def _has_pool(path: PathSpec) -> bool:
+    return client_kind_of(path.path) == "persistent"
 
 
 def _component_of(store: str) -> str:

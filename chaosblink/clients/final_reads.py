@@ -86,7 +86,7 @@ def _read_once(spec: Spec, store: str, step_down_deadline: float) -> list[FinalR
     roles: dict[Instance, str] = {}
 
     def has_at_most_one_leader() -> bool:
-        """Ask again, and leave the answers in `roles`."""
+        """Ask every server again, and leave the answers in `roles`."""
         roles.update({one: asking.ask_for_role(server_class, one, spec.known, ROLE_WITHIN_S).role for one in servers})
         leader_role = server_class.leading
         return not leader_role or list(roles.values()).count(leader_role) < 2
@@ -101,31 +101,31 @@ def _read_once(spec: Spec, store: str, step_down_deadline: float) -> list[FinalR
 def read_servers(store: str, reader: Reader, roles: dict[Instance, str]) -> list[FinalRead]:
     """Read a store on servers whose roles are known. A failed read is returned as incomplete instead of raising."""
     server_class = components.SERVER_CLASSES[store.partition("-")[0]]
-    writing_role = "active" if server_class.all_write else server_class.leading
+    writing_role = "active" if server_class.all_write else server_class.leading  # `all_write`: it has no leader
     leaders = [server for server, role in roles.items() if role and role == writing_role]
     try:
-        positions = [reader.position(leader) for leader in leaders]
+        leader_positions = [reader.position(leader) for leader in leaders]
     except Exception as error:  # client libraries raise their own types
         why = f"its leader: {type(error).__name__}: {error}"
         return [failed_read(store, server, role, why) for server, role in roles.items()]
-    return [_read(store, server, role, reader, positions) for server, role in roles.items()]
+    return [_read_server(store, server, role, reader, leader_positions) for server, role in roles.items()]
 
 
-def _read(store: str, instance: Instance, role: str, reader: Reader, positions: list[Any]) -> FinalRead:
-    """Read one server after it has reached the `positions` of its leaders."""
+def _read_server(store: str, instance: Instance, role: str, reader: Reader, leader_positions: list[Any]) -> FinalRead:
+    """Read one server after it has reached the positions of its leaders."""
     server_class = components.SERVER_CLASSES[instance.component]
     is_follower = bool(server_class.leading) and role != server_class.leading
-    if not role:
+    if not role:  # an empty role means that the server did not answer
         return failed_read(store, instance, role, "no answer")
-    if is_follower and len(positions) != 1:
-        return failed_read(store, instance, role, f"{len(positions)} leaders: nothing to wait for")
+    if is_follower and len(leader_positions) != 1:
+        return failed_read(store, instance, role, f"{len(leader_positions)} leaders: nothing to wait for")
     try:
         if is_follower or server_class.all_write:
-            for position in positions:
+            for position in leader_positions:
                 reader.wait(instance, position)
         if is_follower and isinstance(reader, Store) and not reader.standby_reads:
             # This follower cannot be read. Its store uses the leader's ids as the position, which it has now reached.
-            leaders_ids = positions[0]
+            leaders_ids = leader_positions[0]
             return FinalRead(store, instance.name, role, time.monotonic_ns(), sorted(leaders_ids), inferred=True)
         read_at = time.monotonic_ns()
         ids = reader.ids(instance)

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
@@ -19,13 +18,13 @@ from chaosblink.components import passwords, registry
 from chaosblink.components.advice import Advice
 from chaosblink.components.disk import Disk
 from chaosblink.components.entry import Entry
+from chaosblink.components.follower_lag import lagging_followers
 from chaosblink.components.library import Library as Library
 from chaosblink.components.questions import REPLY_TIMEOUT_S, Answer, Ask, Http, Known, Line, Page, Position, Question
 from chaosblink.components.questions import Call as Call
 from chaosblink.components.target import Target
 from chaosblink.components.waits import FailoverWait
 from chaosblink.instances import MANAGED_ENDPOINT, Instance, PlatformError, Service, Services, one_line
-from chaosblink.waiting import Timeout, until
 
 if TYPE_CHECKING:
     from chaosblink.components.signs import Signs
@@ -76,7 +75,13 @@ def _http_detail(reply: Any, answer: Answer) -> str:
 class Server:
     """A component of a running platform. By default, all its instances are equal and one is enough.
 
-    The report reads these facts on machines without client libraries, so modules import those with `Library`.
+    One server is asked in this order: `asks` chooses the question, `ask` sends it, and `read` interprets the reply.
+    `answer` does all three, and never raises for a silent server.
+
+    The whole component is checked in this order: `answers` asks every server, `examine` counts the leaders, and
+    `replication` checks the followers. `redundant` sums that up, and `whole` also checks the supervising processes.
+
+    The report reads the class attributes on machines without client libraries, so import those with `Library`.
     """
 
     name: str
@@ -130,6 +135,8 @@ class Server:
     def __init__(self, target: Target) -> None:
         self.target = target
 
+    # Facts about the product, which need no running platform
+
     @classmethod
     def signs(cls) -> Signs:
         """Return what `describe` knows about it: by default its port, and images of its name."""
@@ -180,22 +187,24 @@ class Server:
         """Return a round's `plain` and `confirmed` writes if they differ, and whether only the latter are promised."""
         return {}, False
 
+    # The running platform
+
     def neighbour(self, name: str) -> Any:
         """Return another component of the same platform."""
         return registry.server_class(name, self.target.component_classes)(self.target)
 
     def services(self) -> Services:
-        """Return the platform's description: how clients reach each component."""
+        """Return the address and account with which clients reach each component."""
         return self.target.services()
 
     @cached_property
     def service(self) -> Service:
-        """Its account and settings in the description; what they offer decides how deep its checks go."""
+        """Its address, account and settings; what they offer decides how deep its checks go."""
         return self.services().get(self.name, Service())
 
     @cached_property
     def known(self) -> Known:
-        """What its questions may need."""
+        """The CA, secrets and addresses that its questions may need."""
         target = self.target
         return Known(lambda: str(target.ca_file), target.secret, target.instances, self.services())
 
@@ -203,11 +212,14 @@ class Server:
         """Its servers, in order of name."""
         return self.target.instances(self.name)
 
+    # Asking servers for their roles
+
     def ask(self, instance: Instance, question: Question) -> Any:
         """Return a server's reply over a new connection, or raise the client library's error or TimeoutError."""
         from chaosblink.components import asking
 
-        password = "" if isinstance(question, Http | Line) else self.service.value("password")
+        sends_no_password = isinstance(question, Http | Line)
+        password = "" if sends_no_password else self.service.value("password")
         address = instance.address, instance.port
         with passwords.guard_login(self.service.value("username"), password, address, ConnectionError):
             return asking.reply_or_raise(question, instance, self.known, REPLY_TIMEOUT_S)
@@ -238,7 +250,8 @@ class Server:
 
     def answer_or_own_role(self, instance: Instance) -> Answer:
         """Return `answer`, or the result of `role` if a subclass overrides that instead of setting a question."""
-        if type(self).role is Server.role:
+        overrides_role = type(self).role is not Server.role
+        if not overrides_role:
             return self.answer(instance)
         role = self.role(instance)
         return Answer(role, trouble="" if role in self.working else f"is {role or 'silent'}")
@@ -250,6 +263,8 @@ class Server:
     def healthy(self, instance: Instance) -> bool:
         """Whether the server reports that it works, and as a follower that it has a leader."""
         return not self.answer_or_own_role(instance).trouble
+
+    # Redundancy
 
     def redundant(self) -> Redundancy:
         """Whether it can lose a server now."""
@@ -264,7 +279,7 @@ class Server:
         """Check that all servers are there and work, that one of each set leads, and then the replication."""
         answers = self.answers()
         troubles = [f"{one.name} {answer.trouble}" for one, answer in answers.items() if answer.trouble]
-        troubles = troubles or self.target.lacks(self.name)
+        troubles = troubles or self.target.lacks(self.name)  # servers that are missing or not ready
         if not self.leading:
             return RedundancyFindings(troubles, f"{len(answers)} in service")
         sets = self.by_set(list(answers))
@@ -291,13 +306,19 @@ class Server:
 
     def replication(self, led: dict[Instance, list[Instance]]) -> RedundancyFindings:
         """Check that writes reach the followers that `led` lists for each leader; by default by their `position`."""
-        troubles = [line for leader, others in led.items() for line in self._lagging(leader, others)]
+        troubles = [line for leader, others in led.items() for line in self._lag_troubles(leader, others)]
         return RedundancyFindings(troubles, f"{len(self.instances())} in service")
 
-    def _lagging(self, leader: Instance, followers: list[Instance]) -> list[str]:
+    def _lag_troubles(self, leader: Instance, followers: list[Instance]) -> list[str]:
         """Return a line for each follower that does not reach the leader's present position in time."""
         try:
-            behind = self._left_behind(leader, followers)
+            behind = lagging_followers(
+                leader,
+                followers,
+                position_of=lambda server: self.position(partial(self.ask, server), self.known),
+                advance_leader=lambda: self.advance(partial(self.ask, leader)),
+                within_s=MAX_FOLLOWER_LAG_S,
+            )
         except Exception as error:  # client libraries raise their own types
             return [f"it is not known whether the writes of {leader.name} reach the others ({one_line(error)})"]
         late = f"receives no new writes from {leader.name} within {MAX_FOLLOWER_LAG_S:g} s"
@@ -306,34 +327,6 @@ class Server:
     def _why_behind(self, follower: Instance) -> str:  # noqa: ARG002
         """Return a follower's own reason for lagging, as the rest of a sentence about it; empty if it has none."""
         return ""
-
-    def _left_behind(self, leader: Instance, followers: list[Instance]) -> list[Instance]:
-        """Return the followers that do not reach the leader's present position within CATCHES_UP_S."""
-
-        def position(instance: Instance) -> Position | None:
-            return self.position(partial(self.ask, instance), self.known)
-
-        if not followers or (goal := position(leader)) is None:
-            return []
-        before = {one: position(one) for one in followers}
-        # In an idle cluster, a cut-off follower is at the goal too. So move the leader on, and demand that it follows.
-        must_move = self.advance(partial(self.ask, leader))
-
-        def arrived(follower: Instance) -> bool:
-            own = position(follower)
-            leaders = position(leader)
-            if own is None or leaders is None or (must_move and own == before[follower]):
-                return False
-            return own.log == leaders.log and goal.offset <= own.offset <= leaders.offset
-
-        def all_arrived() -> bool:
-            behind[:] = [one for one in behind if not arrived(one)]
-            return not behind
-
-        behind = list(followers)
-        with suppress(Timeout):
-            until(all_arrived, MAX_FOLLOWER_LAG_S, f"the writes of {leader.name} reach the others", every=0.3)
-        return behind
 
     def size_if_leading(self, instance: Instance) -> Size | None:  # noqa: ARG002
         """Return how much data a server holds if it leads, and if its kind tells."""
@@ -354,6 +347,8 @@ class Server:
         redundancy = self.redundant()
         hanging = self.hanging() if redundancy.ok else []
         return Redundancy(False, "; ".join(hanging)) if hanging else redundancy
+
+    # Clients, versions and timeouts
 
     def client(self, instance: Instance | None = None) -> Any:
         """Return a client of the component as its users have one, or of one instance.

@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator, Mapping
 
 from chaosblink import components
-from chaosblink.conformance.live import rules_of
+from chaosblink.conformance.rule_catalog import rules_of
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.system import schemas
 from chaosblink.system.environment import PLATFORM_FILE_VARIABLE

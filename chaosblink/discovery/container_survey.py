@@ -1,8 +1,8 @@
 """Finds out which servers run in one Docker or Podman container, for `chaosblink describe`.
 
-A shell script lists the container's processes and listening ports. Each product (a "kind" of server) has `Signs`, by
-which its processes are recognized. If one fits, `Signs.ask` gets a port and the passwords to try (a `Door`), connects,
-and returns the server's report about itself (a `Told`).
+Each product (a "kind" of server) has `Signs`, by which its processes are recognized. If they fit a process in the
+container, `Signs.ask` gets a port and the passwords to try (a `Door`), connects, and returns the server's report about
+itself (a `Told`). A server that does not answer is still proposed, as a guess.
 
 Everything only reads. A container's password is sent only to the containers that the user has asked to describe.
 """
@@ -10,15 +10,16 @@ Everything only reads. A container's password is sent only to the containers tha
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterator
 from contextlib import closing, suppress
-from functools import cached_property
 from typing import NamedTuple
 
 from chaosblink import components
 from chaosblink.components.installers import PROXY_OR_EXPORTER, image_name
 from chaosblink.components.signs import Door, Signs, Told
+from chaosblink.discovery.inside_container import (
+    InsideContainer,
+)
 from chaosblink.discovery.recognition import server_kind, signs_by_kind
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.place_keys import CONTAINERS
@@ -26,26 +27,12 @@ from chaosblink.platforms.hosts import accounts, engine
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.shell import Shell
 
-IN_FRONT = re.compile(f"{PROXY_OR_EXPORTER.pattern}|nginx|traefik|envoy")
+_PROXY_OR_EXPORTER_NAME = re.compile(f"{PROXY_OR_EXPORTER.pattern}|nginx|traefik|envoy")
 """The images and programs that stand in front of a server."""
-NO_SERVER = re.compile(r"^(\S*/)?(etcd|consul|zookeeper|haproxy|nginx|confd)\b|^\S+ (agent|proxy)\b|exporter")
+_NO_SERVER_COMMAND = re.compile(r"^(\S*/)?(etcd|consul|zookeeper|haproxy|nginx|confd)\b|^\S+ (agent|proxy)\b|exporter")
 """Commands that are no server of ours, although they often run from a server's image, such as `etcd` or `x agent`."""
-LIST_PROCESSES_AND_SOCKETS = r"""
-for p in /proc/[0-9]*; do
-  [ "$p" != /proc/$$ ] || continue
-  ids=; while read -r key id _; do case $key in Uid: | Gid:) ids=$ids:$id ;; esac; done <"$p/status"
-  echo "process ${ids#:} $(tr '\0\n' '  ' <"$p/cmdline")"
-done 2>/dev/null
-cat /proc/net/tcp /proc/net/tcp6 2>/dev/null; :
-"""
-"""Prints `process UID:GID COMMAND` for each process of a container, and then its TCP sockets."""
-LISTENER = re.compile(r"(?m)^\s*\d+: \w+:(\w{4}) \w+:0000 0A (?:\S+\s+){5}(\d+)")
-"""The port and the inode of a listening socket in /proc/net/tcp."""
-_PROCESS_COMMAND = re.compile(r"(?m)^process \d+:\d+ (.+)")
-_PROCESS_USER = re.compile(r"(?m)^process (\d+:\d+)")
 _PORT_OPTION = re.compile(r"(?:--port|-p)[= ](\d{2,5})\b")
-_SHARED_NETWORK_MODES = ("host", "container", "ns")
-MOST_PORTS = 6
+MAX_PORTS_ASKED = 6
 """How many ports of a container are asked. Each one that does not answer takes seconds."""
 
 
@@ -58,7 +45,7 @@ class ContainerServer(NamedTuple):
 
 
 class RunningContainer:
-    """A running container."""
+    """A running container, and the search for the servers in it (`find_servers`)."""
 
     def __init__(
         self, inspected: engine.Inspection, shell: Shell | None = None, place: dict[str, str] | None = None
@@ -69,58 +56,45 @@ class RunningContainer:
         """
         self.inspected = inspected
         self._shell = shell
-        self._place = place or {}
-        self._reached: dict[int, tuple[str, int] | None] = {}
+        self._engine_host = place or {}
+        self._address_by_port: dict[int, tuple[str, int] | None] = {}
         """The results of `reachable_address` so far."""
         self.name: str = inspected["Name"].lstrip("/")
         self.image: str = inspected["Config"]["Image"]
         self.command = " ".join([inspected["Path"], *(inspected.get("Args") or ())])
-        self.own_command = " ".join(inspected["Config"].get("Cmd") or ())
-        """The command without the image's entry point."""
+        self.command_without_entrypoint = " ".join(inspected["Config"].get("Cmd") or ())
         exposed = inspected["Config"].get("ExposedPorts") or {}
         published = inspected["NetworkSettings"].get("Ports") or {}
-        self.ports = sorted(int(port.partition("/")[0]) for port in {*exposed, *published} if port.endswith("/tcp"))
-        """The TCP ports that it declares."""
+        self.declared_ports = sorted(
+            int(port.partition("/")[0]) for port in {*exposed, *published} if port.endswith("/tcp")
+        )
+        self.inside = InsideContainer(self.name, inspected, shell, program=self._engine_host.get("engine", ""))
 
     @property
-    def is_in_front(self) -> bool:
+    def _looks_like_proxy_or_exporter(self) -> bool:
         """Whether its image or its command is that of a proxy, a pooler or an exporter."""
-        program = self.own_command.partition(" ")[0]
-        return bool(IN_FRONT.search(f"{image_name(self.image)} {self.inspected['Path']} {program}"))
+        program = self.command_without_entrypoint.partition(" ")[0]
+        return bool(_PROXY_OR_EXPORTER_NAME.search(f"{image_name(self.image)} {self.inspected['Path']} {program}"))
 
     @property
     def kind(self) -> str:
-        """The kind of server that its image and its command suggest."""
-        if self.is_in_front or NO_SERVER.search(self.own_command) or NO_SERVER.search(self.command):
+        """The kind of server that its image and its command suggest; empty if they suggest none."""
+        if (
+            self._looks_like_proxy_or_exporter
+            or _NO_SERVER_COMMAND.search(self.command_without_entrypoint)
+            or _NO_SERVER_COMMAND.search(self.command)
+        ):
             return ""
-        return server_kind(self.image, self.command, self.ports)
+        return server_kind(self.image, self.command, self.declared_ports)
 
     @property
-    def passes_on(self) -> bool:
+    def may_forward_connections(self) -> bool:
         """Whether it may forward connections to a server, as a proxy or a pooler does, and an exporter does not."""
-        programs = " ".join(line.partition(" ")[0] for line in self.commands.splitlines())
-        is_proxy = self.is_in_front or bool(IN_FRONT.search(programs))
+        programs = " ".join(line.partition(" ")[0] for line in self.inside.commands.splitlines())
+        is_proxy = self._looks_like_proxy_or_exporter or bool(_PROXY_OR_EXPORTER_NAME.search(programs))
         return is_proxy and "exporter" not in f"{self.image} {self.command}"
 
-    @cached_property
-    def commands(self) -> str:
-        """The command line of each of its processes; empty if it has no shell."""
-        return "\n".join(_PROCESS_COMMAND.findall(self._listing))
-
-    @cached_property
-    def listening(self) -> list[int]:
-        """The ports on which its own processes listen."""
-        port_by_inode = {inode: int(port, 16) for port, inode in LISTENER.findall(self._listing)}
-        network_mode = self.inspected["HostConfig"]["NetworkMode"].partition(":")[0]
-        if network_mode in _SHARED_NETWORK_MODES:
-            # The listing has other containers' sockets too. Keep those that a process in this one has open. Only
-            # a process's own user may list its files, so we ask as each user.
-            users = dict.fromkeys(_PROCESS_USER.findall(self._listing))
-            open_files = "".join(self._inside("ls -l /proc/[0-9]*/fd 2>/dev/null; :", "--user", user) for user in users)
-            port_by_inode = {inode: port for inode, port in port_by_inode.items() if f"socket:[{inode}]" in open_files}
-        return sorted(set(port_by_inode.values()))
-
-    def members(self) -> list[ContainerServer]:
+    def find_servers(self) -> list[ContainerServer]:
         """Return the servers in it, at most one of each kind. If none answers, return our best guess, if any.
 
         A port is only asked in the protocol of a program that the container runs.
@@ -130,11 +104,11 @@ class RunningContainer:
         for kind in suspected_kinds:
             if kind in answered:  # a report may name another kind than the one that we asked for
                 continue
-            for port in self._ports_for(kind):
-                report = self.ask(port, kind, owner=self)
+            for port in self._ports_to_ask(kind):
+                report = self.ask(port, kind, passwords_of=self)
                 taken_ports = {server.port for server in answered.values()}
-                # A server that names another port as its own was reached through a pooler.
-                if report and report.own_port in (0, port) and port not in taken_ports:
+                is_through_pooler = report and report.own_port not in (0, port)  # 0: it does not name its port
+                if report and not is_through_pooler and port not in taken_ports:
                     answered.setdefault(report.kind, ContainerServer(self, port, report))
                 if kind in answered:
                     break
@@ -143,18 +117,18 @@ class RunningContainer:
             return list(answered.values())
         return [self._silent_server(plausible_kinds[0])] if plausible_kinds else []
 
-    def ask(self, port: int, kind: str, owner: RunningContainer) -> Told | None:
-        """Ask one of its ports with the passwords of `owner`, which is this container or a server behind it."""
+    def ask(self, port: int, kind: str, passwords_of: RunningContainer) -> Told | None:
+        """Ask one of its ports for a report. The passwords are from this container, or from a server behind it."""
         signs = components.SERVER_CLASSES[kind].signs()
         address = self.reached_at(port)
         if not address:
             return None
         door = Door(
             *address,
-            secrets=dict(owner.secrets(signs)),
-            variables=engine.environment_of(owner.inspected),
-            commands=self.commands,
-            read=self._read,
+            secrets=dict(passwords_of.passwords(signs)),
+            variables=engine.environment_of(passwords_of.inspected),
+            commands=self.inside.commands,
+            read=self.inside.read_file,
         )
         return signs.ask(door)
 
@@ -162,14 +136,14 @@ class RunningContainer:
         """Return where this machine reaches one of its ports, as the clients would."""
         if not self._shell:
             return None
-        if port not in self._reached:
-            self._reached[port] = None
-            entry = {**self._place, CONTAINERS: [self.name], "port": port}  # as a platform file would describe it
+        if port not in self._address_by_port:
+            self._address_by_port[port] = None
+            entry = {**self._engine_host, CONTAINERS: [self.name], "port": port}  # as a platform file would describe it
             with suppress(PlatformError), closing(Container(self.name, entry)) as server:
-                self._reached[port] = server.locate()[:2]
-        return self._reached[port]
+                self._address_by_port[port] = server.locate()[:2]
+        return self._address_by_port[port]
 
-    def secrets(self, signs: Signs) -> Iterator[tuple[str, str]]:
+    def passwords(self, signs: Signs) -> Iterator[tuple[str, str]]:
         """Yield each password that it may have for its clients: its source, as in `container:VARIABLE`, and value."""
         environment = engine.environment_of(self.inspected)
         conventions = [signs.variables]  # the product's usual variables, and then those of its known images
@@ -179,7 +153,7 @@ class RunningContainer:
         for name in dict.fromkeys(names):
             value = environment.get(name)
             if value and name.endswith("_FILE"):
-                value = self._read(value)
+                value = self.inside.read_file(value)
             if value:
                 yield f"container:{name}", value
         for option in signs.password_options:
@@ -188,15 +162,19 @@ class RunningContainer:
 
     def _suspected_kinds(self) -> list[str]:
         """Return the kinds of server whose programs it runs; failing that, the kind that it looks like."""
-        running = [kind for kind, signs in signs_by_kind().items() if self._runs(signs)]
+        running = [kind for kind, signs in signs_by_kind().items() if self._runs_program_of(signs)]
         if running:
             return running
-        return [self.kind] if self.kind and not self.passes_on else []
+        return [self.kind] if self.kind and not self.may_forward_connections else []
 
-    def _runs(self, signs: Signs) -> bool:
+    def _runs_program_of(self, signs: Signs) -> bool:
         """Return whether a product's program is a command's first word, or the second after an interpreter."""
-        for command in self.commands.splitlines():
-            if signs.commands and not NO_SERVER.search(command) and (match := re.search(signs.commands, command)):
+        for command in self.inside.commands.splitlines():
+            if (
+                signs.commands
+                and not _NO_SERVER_COMMAND.search(command)
+                and (match := re.search(signs.commands, command))
+            ):
                 words_before = command[: match.start() + 1].count(" ")
                 if words_before <= 1:
                     return True
@@ -205,23 +183,23 @@ class RunningContainer:
     def _may_be_silent_server(self, kind: str) -> bool:
         """Return whether it may be such a server although it has not answered. A client may have the same image."""
         signs = components.SERVER_CLASSES[kind].signs()
-        if not self.commands:  # its processes cannot be listed
+        if not self.inside.commands:  # its processes cannot be listed
             return kind == self.kind
         if signs.commands:
-            return self._runs(signs)
-        return bool(self.listening)
+            return self._runs_program_of(signs)
+        return bool(self.inside.listening_ports)
 
-    def _ports_for(self, kind: str) -> list[int]:
+    def _ports_to_ask(self, kind: str) -> list[int]:
         """Return the ports to ask for a kind of server, the likeliest first."""
         default_port = components.SERVER_CLASSES[kind].port
         usual = (default_port, *components.SERVER_CLASSES[kind].signs().ports)
         in_command = [int(port) for port in _PORT_OPTION.findall(self.command)]
-        ports = self.listening or list(dict.fromkeys([*in_command, *self.ports, default_port]))
-        return sorted(ports, key=lambda port: (port not in usual, port not in in_command))[:MOST_PORTS]
+        ports = self.inside.listening_ports or list(dict.fromkeys([*in_command, *self.declared_ports, default_port]))
+        return sorted(ports, key=lambda port: (port not in usual, port not in in_command))[:MAX_PORTS_ASKED]
 
     def _silent_server(self, kind: str) -> ContainerServer:
         """Return a server that has not answered, with a note on what the user can do about that."""
-        port = self._ports_for(kind)[0]
+        port = self._ports_to_ask(kind)[0]
         signs = components.SERVER_CLASSES[kind].signs()
         product_can_ask = type(signs).ask is not Signs.ask
         note = ""
@@ -230,18 +208,3 @@ class RunningContainer:
         elif self._shell and product_can_ask:
             note = f"it did not answer on port {port}; if it uses TLS, add ca.crt to the account"
         return ContainerServer(self, port, Told(kind, answered=False, note=note))
-
-    @cached_property
-    def _listing(self) -> str:
-        """The output of `LIST_PROCESSES_AND_SOCKETS`."""
-        return self._inside(LIST_PROCESSES_AND_SOCKETS)
-
-    def _read(self, path: str) -> str:
-        return self._inside(shlex.join(["cat", "--", path]))
-
-    def _inside(self, script: str, *options: str) -> str:
-        """Return a script's output in the container; nothing if it fails, as in an image without a shell."""
-        if not self._shell:
-            return ""
-        words = [self._place["engine"], "exec", *options, self.name, "sh", "-c", script]
-        return self._shell.run(f'said=$({shlex.join(words)} 2>/dev/null) && printf %s "$said" || :')

@@ -18,7 +18,8 @@ import yaml
 
 from chaosblink import components
 from chaosblink.components.entry import Entry, Url
-from chaosblink.discovery.members import Cluster, Member, ProductDiscovery, discovery_of, is_a_members_own_address
+from chaosblink.discovery.member_addresses import is_a_members_own_address
+from chaosblink.discovery.members import Cluster, Member, ProductDiscovery, discovery_of
 from chaosblink.instances import PlatformError, authority, split_hosts
 from chaosblink.platforms.file import platform_file, urls
 from chaosblink.report.readiness import printable
@@ -34,7 +35,7 @@ _FOR_FAULTS = """\
 
 def printable_address(address: str) -> str:
     """Return an address as messages may show it: without its account and its options."""
-    if urls._URL_SOURCE.fullmatch(address) and "://" not in address:
+    if urls.URL_SOURCE.fullmatch(address) and "://" not in address:
         return address
     with suppress(PlatformError):
         url, _ = _parse(address)
@@ -46,17 +47,20 @@ def printable_address(address: str) -> str:
 def find_clusters(address: str) -> list[Cluster]:
     """Return the clusters behind an address. Products that share its scheme are asked at the same time."""
     url, products = _parse(address)
-    is_literal_url = not urls._URL_SOURCE.fullmatch(address)
+    is_literal_url = not urls.URL_SOURCE.fullmatch(address)
     if url.password and is_literal_url:
         raise PlatformError("other users can see a password in an argument; leave it out, or write --from env:VARIABLE")
     with ThreadPoolExecutor() as pool:
         searches = [pool.submit(_search_from_each_host, product, url) for product in products]
     for search in searches:
-        is_other_product = isinstance(search.exception(), ConnectionError)
+        is_other_product = isinstance(search.exception(), ConnectionError)  # a product raises it if it finds no server
         if not is_other_product:  # `result` raises any other error
-            return [replace(cluster, lone_server=_lone_server(url.hosts, cluster)) for cluster in search.result()]
+            return [
+                replace(cluster, lone_server=_host_if_one_members_own(url.hosts, cluster))
+                for cluster in search.result()
+            ]
     reasons = ", and ".join(str(search.exception()) for search in searches)
-    if "mismatch" in reasons:
+    if "mismatch" in reasons:  # OpenSSL's words for a certificate with another name
         remedy = "use the name that is in its certificate"
     elif "verify failed" in reasons:
         remedy = "name its CA (docs/guides/conformance.md)"
@@ -92,10 +96,10 @@ def _is_the_same(cluster: Cluster, other: Cluster) -> bool:
         return False
     if cluster.error or other.error:  # there are no servers to compare
         return True
-    return bool(_addresses(cluster) & _addresses(other))
+    return bool(_database_addresses(cluster) & _database_addresses(other))
 
 
-def _addresses(cluster: Cluster) -> set[str]:
+def _database_addresses(cluster: Cluster) -> set[str]:
     """Return the addresses of a cluster's database servers, which are in its first entry."""
     first_entry = next(iter(cluster.content.values()))
     return set(_servers_in(first_entry).values())
@@ -106,7 +110,7 @@ def _servers_in(entry: dict[str, Any]) -> dict[str, str]:
     return entry.get("machines") or entry.get("processes", {})
 
 
-def _lone_server(hosts: list[tuple[str, int]], cluster: Cluster) -> str:
+def _host_if_one_members_own(hosts: list[tuple[str, int]], cluster: Cluster) -> str:
     """Return the URL's only host if it is one member's own, and so would not follow a failover; otherwise nothing."""
     members = []
     for entry in cluster.content.values():

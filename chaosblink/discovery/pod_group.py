@@ -42,7 +42,7 @@ class PodGroup:
     installer: Installer = UNKNOWN_INSTALLER
     container: str = ""
     """The name of the server's container in each pod."""
-    around: NamespaceObjects = field(default_factory=NamespaceObjects)
+    in_namespace: NamespaceObjects = field(default_factory=NamespaceObjects)
 
     @property
     def namespace(self) -> str:
@@ -58,7 +58,7 @@ class PodGroup:
         common = dict(set.intersection(*(set(labels_of(pod).items()) for pod in self.pods)))
         stable = {key: value for key, value in sorted(common.items()) if is_stable_label(key, value)}
         terms = [f"{key}={value}" for key, value in sorted(self._first_choice(common, stable).items())]
-        other_pods = [pod for pod in self.around.pods if pod not in self.pods]
+        other_pods = [pod for pod in self.in_namespace.pods if pod not in self.pods]
         also_selected = []
         # Narrow the selector by one term for each other pod that it still selects.
         for other in other_pods:

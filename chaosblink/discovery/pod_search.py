@@ -63,7 +63,7 @@ def groups_in(api: Api, namespace: str, pods: list[Json], services: list[Json]) 
             groups[group_key].append(_GroupMember(pod, installer, server.container))
     if not groups:
         return
-    around = _namespace_objects(api, namespace, pods)
+    in_namespace = _namespace_objects(api, namespace, pods)
     for group_key, members in groups.items():
         member_pods = [member.pod for member in members]
         yield PodGroup(
@@ -74,7 +74,7 @@ def groups_in(api: Api, namespace: str, pods: list[Json], services: list[Json]) 
             services=services,
             installer=members[0].installer,
             container=members[0].container,
-            around=around,
+            in_namespace=in_namespace,
         )
 
 

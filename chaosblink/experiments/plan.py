@@ -21,7 +21,8 @@ from chaosblink.experiments.watched_maintenance import Maintenance
 from chaosblink.platforms.kubernetes.names import POD_MOUNTS_FOLDER
 from chaosblink.recording import plan_facts
 from chaosblink.recording.plan_facts import PlanEntry, PlanFacts
-from chaosblink.system.redaction import SECRET_ARGUMENT, protect_names
+from chaosblink.system.redaction import protect_names
+from chaosblink.system.secret_patterns import SECRET_ARGUMENT
 
 LONGEST_DELAY_MS = 1000
 """Each round waits up to this long before it injects, so that faults do not fall in step with periodic checks."""

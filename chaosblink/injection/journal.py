@@ -23,7 +23,8 @@ import filelock
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.platforms.interface import Platform
 from chaosblink.system import processes, text_files
-from chaosblink.system.redaction import COMMAND_KEYS, REDACTION_MARK, redacted_values, without_known_secrets
+from chaosblink.system.redaction import COMMAND_KEYS, redacted_values, without_known_secrets
+from chaosblink.system.secret_patterns import REDACTION_MARK
 from chaosblink.system.state import write_private
 
 Status = Literal["planned", "injected", "reverted", "failed"]

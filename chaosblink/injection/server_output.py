@@ -14,7 +14,7 @@ from chaosblink.platforms.hosts.shell import output_tail
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system import environment
-from chaosblink.system.redaction import MIN_SECRET_LENGTH, REDACTION_MARK
+from chaosblink.system.secret_patterns import MIN_SECRET_LENGTH, REDACTION_MARK
 
 _POSSIBLE_KEY = re.compile(
     r"(?=[\w+/=.-]*\d)"  # it has a digit,

@@ -11,7 +11,7 @@ from pathlib import Path
 from chaosblink.maintenance import mailbox
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system import environment
-from chaosblink.system.redaction import MIN_SECRET_LENGTH, REDACTION_MARK, SECRET_VARIABLE_PATTERN
+from chaosblink.system.secret_patterns import MIN_SECRET_LENGTH, REDACTION_MARK, SECRET_VARIABLE_PATTERN
 
 MAX_LINE_BYTES = 2000
 """Bytes of a line. A longer one is left out as a whole, because half a secret would not be found."""

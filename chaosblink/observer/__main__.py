@@ -18,14 +18,14 @@ from typing import Any
 import uvloop
 
 from chaosblink.clients.address_book import follow_address_book
-from chaosblink.clients.prober import Recorder
+from chaosblink.clients.recorder import Recorder
 from chaosblink.history import Event
 from chaosblink.observer import machine
 from chaosblink.observer.agent_cpu import AgentSampler
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, read_observer_spec
 from chaosblink.observer.watches import RolePollers
 from chaosblink.system import plugins
-from chaosblink.system.child_process import raise_priority, silence_tls_aborts, watch_for_stop
+from chaosblink.system.own_process import raise_priority, silence_tls_aborts, watch_for_stop
 
 FLUSH_S = 0.2
 SPEED_EVERY_S = 0.25

@@ -32,7 +32,7 @@ class Listener(Protocol):
 
 
 class RolePoller:
-    """One instance, asked over one connection."""
+    """Polls one server over one connection."""
 
     def __init__(
         self,
@@ -46,7 +46,7 @@ class RolePoller:
         """Prepare to ask `hz` times a second with the credentials in `known`; OSError if a secret cannot be read."""
         self._instance = instance
         self._server_class = server_class
-        self._known = known
+        self._credentials = known
         self._recorder = recorder
         self._question = server_class.asks(known)
         self._link = self._question.link(instance, known)
@@ -59,19 +59,19 @@ class RolePoller:
 
     async def run(self) -> None:
         """Ask until cancelled. A question that takes longer than the interval delays only this instance's next one."""
-        due = self._last_tick()
+        due = self._last_tick_s()
         try:
             while True:
-                asked = time.monotonic_ns()
+                asked_ns = time.monotonic_ns()
                 answer, is_down = await self._ask()
-                self._record(asked, answer, is_down)
-                due = max(due + self._interval_s, self._last_tick())
+                self._record(asked_ns, answer, is_down)
+                due = max(due + self._interval_s, self._last_tick_s())
                 await asyncio.sleep(due - time.monotonic())
         finally:
             await self.close()
 
-    def _last_tick(self) -> float:
-        """Return the last multiple of the interval. Watches that wake together cost less than each one alone."""
+    def _last_tick_s(self) -> float:
+        """Return the last multiple of the interval. Pollers that wake together cost less than each one alone."""
         return time.monotonic() // self._interval_s * self._interval_s
 
     async def close(self) -> None:
@@ -81,7 +81,7 @@ class RolePoller:
     async def _ask(self) -> tuple[Answer, bool]:
         """Return the answer, and whether the server is certainly down."""
         reply, error = await reply_or_error(self._link, self._timeout_s)
-        return self._server_class.understood(reply, self._instance, self._known), self._proves_down(error)
+        return self._server_class.understood(reply, self._instance, self._credentials), self._proves_down(error)
 
     def _proves_down(self, error: BaseException | None) -> bool:
         """Return whether an error, or one of its causes, proves that the server does not run.
@@ -92,7 +92,8 @@ class RolePoller:
             error = error.__cause__ or error.__context__
         return error is not None
 
-    def _record(self, asked: int, answer: Answer, down: bool) -> None:
+    def _record(self, asked_ns: int, answer: Answer, down: bool) -> None:
+        """Record the role, and the view of each cluster, if they are new or their heartbeat is due."""
         now = time.monotonic_ns()
         self._watched_clusters |= set(answer.views)
         server = {"component": self._instance.component, "instance": self._instance.name}
@@ -100,11 +101,11 @@ class RolePoller:
         if answer.identity:
             role["identity"] = answer.identity
         if self._should_record("role", role, now):
-            self._recorder.event(Event(now, "role", {**server, **role, "asked": asked}))
+            self._recorder.event(Event(now, "role", {**server, **role, "asked": asked_ns}))
         for cluster in sorted(self._watched_clusters):
             sees = answer.views.get(cluster, "")
             if self._should_record(f"view {cluster}", sees, now):
-                self._recorder.event(Event(now, "view", {**server, "of": cluster, "sees": sees, "asked": asked}))
+                self._recorder.event(Event(now, "view", {**server, "of": cluster, "sees": sees, "asked": asked_ns}))
 
     def _should_record(self, what: str, value: object, now: int) -> bool:
         """Return whether a value has changed or its heartbeat is due, and if so, note that it is recorded now."""
@@ -115,25 +116,31 @@ class RolePoller:
         return True
 
 
-LOOK_EVERY_S = 1.0
-"""Seconds between two checks for a watch that has crashed."""
+CHECK_EVERY_S = 1.0
+"""Seconds between two checks for a poller that has crashed."""
 _BACKGROUND_HZ = 0.125
+"""The rate for the components that the spec calls `background`."""
 
 
 class RolePollers:
-    """A task with a `RolePoller` for each instance that can be asked. Components under fault are asked more often."""
+    """A task with a `RolePoller` for each instance that can be asked. Components under fault are asked more often.
+
+    Await `run`, which starts the pollers. While it runs, call `update` whenever the list of servers changes.
+    """
 
     def __init__(self, spec: ObserverSpec, recorder: Listener) -> None:
         """OSError when a file the spec names cannot be read."""
         self._spec, self._recorder = spec, recorder
-        self._initial_watches = {
-            instance: self._watch(instance) for instance in spec.instances if _can_ask(spec, instance)
+        self._initial_pollers = {
+            instance: self._make_poller(instance) for instance in spec.instances if _can_ask(spec, instance)
         }
         self._tasks: dict[Instance, asyncio.Task[None]] = {}
 
     def start(self) -> None:
         """Start asking."""
-        self._tasks = {instance: asyncio.create_task(watch.run()) for instance, watch in self._initial_watches.items()}
+        self._tasks = {
+            instance: asyncio.create_task(poller.run()) for instance, poller in self._initial_pollers.items()
+        }
 
     def update(self, now: list[Instance]) -> None:
         """Ask the current instances and no old ones; an instance that moved is asked at its new address."""
@@ -142,14 +149,14 @@ class RolePollers:
             self._tasks.pop(gone).cancel()
         for instance in now:
             if instance not in self._tasks and _can_ask(self._spec, instance):
-                self._tasks[instance] = asyncio.create_task(self._watch(instance).run())
+                self._tasks[instance] = asyncio.create_task(self._make_poller(instance).run())
 
     async def run(self) -> None:
-        """Poll until cancelled, or until a watch raises an error, which is a bug and must be visible."""
+        """Poll until cancelled, or until a poller raises an error, which is a bug and must be visible."""
         self.start()
         try:
             while True:
-                await asyncio.sleep(LOOK_EVERY_S)
+                await asyncio.sleep(CHECK_EVERY_S)
                 for task in [task for task in self._tasks.values() if task.done()]:
                     await task
         finally:
@@ -157,7 +164,7 @@ class RolePollers:
                 task.cancel()
             await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
-    def _watch(self, instance: Instance) -> RolePoller:
+    def _make_poller(self, instance: Instance) -> RolePoller:
         spec = self._spec
         if instance.component in spec.focus:
             hz = spec.focus_hz

@@ -26,11 +26,12 @@ from chaosblink.platforms import Target, logs
 from chaosblink.platforms.file import path_keys, path_service, platform_file
 from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.system import redaction
+from chaosblink.system.secret_patterns import SECRET_VARIABLE_PATTERN
 from chaosblink.system.state import write_private
 
 SUMMARY_FILE = "servers.json"
 """Outside a cluster, the file from which the other processes of a run open the target."""
-_SECRET_NAME = re.compile(rf"{redaction.SECRET_VARIABLE_PATTERN}|_input")
+_SECRET_NAME = re.compile(rf"{SECRET_VARIABLE_PATTERN}|_input")
 """Matches the names of an account's secrets."""
 _MAY_HOLD_SECRETS = (*redaction.COMMAND_KEYS, "url", "body", READ_BACK_KEY, path_keys.LOGIN)
 """The settings of a service that are free text, and that are read with `Service.value`."""

@@ -17,7 +17,7 @@ from typing import Any
 from chaosblink.instances import Services
 from chaosblink.platforms.file import rotation
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.system.redaction import REDACTION_MARK
+from chaosblink.system.secret_patterns import REDACTION_MARK
 
 MAX_FETCHED_BYTES = 8_000_000
 """The most bytes that are fetched of one server's log for one execution of an experiment."""

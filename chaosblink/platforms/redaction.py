@@ -8,7 +8,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from chaosblink.system.locations import POD_MOUNTS_FOLDER
-from chaosblink.system.redaction import encoded_forms, redacted
+from chaosblink.system.redaction import redacted
+from chaosblink.system.secret_encodings import encoded_forms
 from chaosblink.system.state import state_root
 
 

@@ -17,7 +17,8 @@ from statistics import harmonic_mean
 
 from chaosblink.clients import locust, workload
 from chaosblink.clients.paths import make_client
-from chaosblink.clients.prober import Prober, Recorder
+from chaosblink.clients.prober import Prober
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.runs import load_step, rates, trial_clients
@@ -141,7 +142,8 @@ def _measure_user_requests(spec: Spec, path: PathSpec, concurrency: int) -> Step
 class _ManyAtATime(Prober):
     """A client that starts a new request as soon as one ends. Its base class would send them at fixed intervals.
 
-    From that class, `_issue` starts a request, `_open` has the unfinished ones, and `_recorder` counts all outcomes.
+    From that class, `_issue` starts a request, `_in_flight` has the unfinished ones, and `_recorder` counts all
+    outcomes.
     """
 
     async def sample(self, concurrency: int) -> StepResult:
@@ -149,15 +151,15 @@ class _ManyAtATime(Prober):
         counts = self._recorder.counts[self._spec.path]  # live counters: `due` were started, and `ok` succeeded
         began = time.monotonic()
         try:
-            await self._path.open()
+            await self._client.open()
             while time.monotonic() < began + STEP_S:
-                for _ in range(concurrency - len(self._open)):
+                for _ in range(concurrency - len(self._in_flight)):
                     self._issue(time.monotonic_ns())
-                await asyncio.wait(self._open, return_when=asyncio.FIRST_COMPLETED)
+                await asyncio.wait(self._in_flight, return_when=asyncio.FIRST_COMPLETED)
             per_second = counts["ok"] / (time.monotonic() - began)
             await self._until_all_ended()
             # Slow requests end in batches, and the step may have ended just before one.
             per_second = max(per_second, counts["ok"] / (time.monotonic() - began))
         finally:
-            await self._path.close()
+            await self._client.close()
         return StepResult(per_second, counts["due"] - counts["ok"])

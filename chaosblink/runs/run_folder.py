@@ -32,7 +32,8 @@ from chaosblink.runs import evidence
 from chaosblink.system import subject, text_files
 from chaosblink.system.environment import SUMMARY_FOLLOWS_VARIABLE
 from chaosblink.system.locations import RUNS_FOLDER
-from chaosblink.system.redaction import SECRET_ARGUMENT, redacted, redacted_values
+from chaosblink.system.redaction import redacted, redacted_values
+from chaosblink.system.secret_patterns import SECRET_ARGUMENT
 from chaosblink.system.state import nearest_existing, why_unwritable
 from chaosblink.system.version import commit
 

@@ -17,7 +17,8 @@ from pathlib import Path
 
 from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import make_client
-from chaosblink.clients.prober import Prober, Recorder
+from chaosblink.clients.prober import Prober
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import client_kind_of, store_of
 from chaosblink.platforms import Target
@@ -84,9 +85,9 @@ class OneAtATime(Prober):
         """Record a few operations."""
         try:
             with suppress(TimeoutError):  # the operations then tell what is wrong
-                await asyncio.wait_for(self._path.open(), self._spec.deadline_ms / 1e3)
+                await asyncio.wait_for(self._client.open(), self._spec.deadline_ms / 1e3)
             for _ in range(TRIES):
                 self._issue(time.monotonic_ns())
                 await self._until_all_ended()
         finally:
-            await self._path.close()
+            await self._client.close()

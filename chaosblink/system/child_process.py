@@ -1,25 +1,21 @@
 """Starts and stops a child process of the run (clients, observer, Locust, Chaos Toolkit), which never outlives it.
 
-The run is the process that executes the fault experiments, and `ChildProcess` is its side. A child with clients prints
-counts for each of its paths (kinds of client, such as `etcd/fresh`), from which the run learns that they work.
-`watch_for_stop`, `raise_priority` and `silence_tls_aborts` are for use inside a child.
+The run is the process that executes the fault experiments. A child with clients prints counts for each of its paths
+(kinds of client, such as `etcd/fresh`), from which the run learns that they work.
 """
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import json
 import os
 import re
 import signal
-import stat
 import subprocess
 import sys
 import textwrap
 import threading
 from pathlib import Path
-from typing import Any
 
 from chaosblink.instances import PlatformError
 from chaosblink.system.forked import Forked
@@ -70,8 +66,8 @@ class ChildProcess:
         self._sent_signals: set[int] = set()
         """The signals with which we have stopped it."""
         self._process = _start(command, log, {**os.environ, **(env or {})})
-        self._reader = threading.Thread(target=self._read, daemon=True)
-        self._reader.start()
+        self._output_reader = threading.Thread(target=self._read_output, daemon=True)
+        self._output_reader.start()
 
     def __enter__(self) -> ChildProcess:
         return self
@@ -79,7 +75,7 @@ class ChildProcess:
     def __exit__(self, *_error: object) -> None:
         self.stop()
 
-    def _read(self) -> None:
+    def _read_output(self) -> None:
         """Keep the child's latest line of JSON as `status`, and copy its other output to the log."""
         assert self._process.stdout is not None
         for line in self._process.stdout:
@@ -134,7 +130,7 @@ class ChildProcess:
 
     def cpu_s(self) -> float:
         """Return the CPU seconds that the process itself has used; PlatformError if it has ended."""
-        import psutil  # the programs that only import `watch_for_stop` from here do not need it
+        import psutil  # slow to import, and few callers need it
 
         self.check()
         times = psutil.Process(self._process.pid).cpu_times()
@@ -143,7 +139,7 @@ class ChildProcess:
     def wait(self, within: float) -> int:
         """Wait until it exits and return the exit code; subprocess.TimeoutExpired if it does not."""
         code = self._process.wait(timeout=within)
-        self._reader.join(timeout=5)
+        self._output_reader.join(timeout=5)
         return code
 
     def stop(self, within: float = 15) -> None:
@@ -157,55 +153,3 @@ class ChildProcess:
             self._sent_signals.add(signal.SIGKILL)
             self._process.kill()
             self.wait(5)
-
-
-async def watch_for_stop(stopping: asyncio.Event) -> None:
-    """Inside a child, set `stopping` at SIGTERM or SIGINT, or when the parent is gone. It runs until it is cancelled.
-
-    The parent is gone if standard input ends, or if the parent's pid changes. This does not rely on PR_SET_PDEATHSIG,
-    which fires as soon as the *thread* that started us ends.
-    """
-    loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stopping.set)
-    mode = os.fstat(sys.stdin.fileno()).st_mode if sys.stdin else 0
-    # only a pipe or socket shows that the parent is gone
-    if stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode):
-        loop.add_reader(sys.stdin.fileno(), _stop_at_end_of_input, loop, stopping)
-    parent = os.getppid()
-    while True:
-        await asyncio.sleep(0.5)
-        if os.getppid() != parent:
-            stopping.set()
-
-
-def raise_priority() -> None:
-    """Give this process priority over the servers it measures (SCHED_RR), if allowed: root, or CAP_SYS_NICE.
-
-    On a busy machine, its own delays would look like theirs. The kernel limits real-time processes to 95 % of a core.
-    A nice value is not enough, because with sched_autogroup it only counts within one session (sched(7)).
-
-    In a pod, the control group may have no real-time share (cgroup v1, cpu.rt_runtime_us 0). There a nice value counts
-    among the pod's processes; between pods, the node's CPU shares decide.
-    """
-    try:
-        os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(1))
-    except PermissionError:
-        with contextlib.suppress(PermissionError):
-            os.setpriority(os.PRIO_PROCESS, 0, -15)
-
-
-def silence_tls_aborts(loop: asyncio.AbstractEventLoop) -> None:
-    """Keep uvloop from printing a traceback for every TLS connection that is aborted during a write."""
-
-    def report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        if not str(context.get("message", "")).startswith("Fatal error on SSL protocol"):
-            loop.default_exception_handler(context)
-
-    loop.set_exception_handler(report)
-
-
-def _stop_at_end_of_input(loop: asyncio.AbstractEventLoop, stopping: asyncio.Event) -> None:
-    if not os.read(sys.stdin.fileno(), 4096):
-        loop.remove_reader(sys.stdin.fileno())
-        stopping.set()

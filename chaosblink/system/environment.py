@@ -5,7 +5,7 @@ A variable such as `PGHOST` or `https_proxy` is meant for the user's own work, a
 | for | function | sees of the caller's |
 |---|---|---|
 | a server of the platform under test | `server_environment` | nothing |
-| one of our own child processes | `suite_environment` | `PASSED`, `CHAOSBLINK_*`, `XDG_*` |
+| one of our own child processes | `suite_environment` | `PASSED_VARIABLES`, `CHAOSBLINK_*`, `XDG_*` |
 | a tool that needs the user's network and accounts (apt, pip, go, docker, kubectl) | `tool_environment` | all |
 | a command that the user has written | `user_command_environment` | all but `CHAOSBLINK_*` |
 | the libraries in this very process | `drop_foreign_variables`, `drop_network_variables` | all the rest |
@@ -33,7 +33,7 @@ SYSTEM_FOLDERS = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", 
 ENGLISH_UTF8 = {"LC_ALL": "C.UTF-8"}
 """Programs answer in English, and in UTF-8: scripts read some of these answers."""
 
-PASSED = (
+PASSED_VARIABLES = (
     "HOME",
     "KUBECONFIG",
     "KUBERNETES_SERVICE_HOST",
@@ -46,13 +46,13 @@ PASSED = (
     "TZ",
 )
 PASSED_PREFIXES = ("CHAOSBLINK_", "XDG_")
-"""What a process of the suite sees of the caller's environment, beside `PASSED`."""
+"""What a process of the suite sees of the caller's environment, beside `PASSED_VARIABLES`."""
 
-FOREIGN = ("PYTEST_ADDOPTS", "PYTEST_DISABLE_PLUGIN_AUTOLOAD", "PYTEST_PLUGINS", "SSLKEYLOGFILE")
+FOREIGN_VARIABLES = ("PYTEST_ADDOPTS", "PYTEST_DISABLE_PLUGIN_AUTOLOAD", "PYTEST_PLUGINS", "SSLKEYLOGFILE")
 FOREIGN_PREFIXES = ("BAO_", "PG", "VAULT_")
 """Meant for the caller's own servers and tests; libpq, hvac, pytest and ssl would use it by mistake."""
 
-NETWORK = ("CURL_CA_BUNDLE", "NETRC", "REQUESTS_CA_BUNDLE", "SSL_CERT_DIR", "SSL_CERT_FILE")
+NETWORK_VARIABLES = ("CURL_CA_BUNDLE", "NETRC", "REQUESTS_CA_BUNDLE", "SSL_CERT_DIR", "SSL_CERT_FILE")
 """The caller's network settings, besides the variables whose names end in `_proxy`."""
 
 CALLERS_ENVIRONMENT = dict(os.environ)
@@ -66,19 +66,23 @@ CARRIED_SECRET_PREFIX = "EXPERIMENT_SECRET_"
 def server_environment(**extra: str) -> dict[str, str]:
     """Return the environment of a platform's server: a full PATH, the language and `extra`."""
     folders = [str(Path(sys.executable).parent), *SYSTEM_FOLDERS, *_callers_folders()]
-    return {"PATH": _joined(folders), **ENGLISH_UTF8, **extra}
+    return {"PATH": _as_search_path(folders), **ENGLISH_UTF8, **extra}
 
 
 def suite_environment(**extra: str) -> dict[str, str]:
     """Return the environment of a process of the suite: no proxy, nor anything meant for the caller's own servers."""
-    passed = {name: value for name, value in os.environ.items() if name in PASSED or name.startswith(PASSED_PREFIXES)}
+    passed = {
+        name: value
+        for name, value in os.environ.items()
+        if name in PASSED_VARIABLES or name.startswith(PASSED_PREFIXES)
+    }
     return {**passed, **server_environment(), **extra}
 
 
 def tool_environment(**extra: str) -> dict[str, str]:
     """Return the caller's environment for a tool, with the system's folders in PATH and answers in English."""
     callers = {name: value for name, value in os.environ.items() if name != "LANGUAGE"}
-    return {**callers, "PATH": _joined([*_callers_folders(), *SYSTEM_FOLDERS]), **ENGLISH_UTF8, **extra}
+    return {**callers, "PATH": _as_search_path([*_callers_folders(), *SYSTEM_FOLDERS]), **ENGLISH_UTF8, **extra}
 
 
 def user_command_environment() -> dict[str, str]:
@@ -122,11 +126,11 @@ def callers_environment_restored() -> Iterator[None]:
 
 
 def _is_foreign(name: str) -> bool:
-    return name in FOREIGN or name.startswith(FOREIGN_PREFIXES)
+    return name in FOREIGN_VARIABLES or name.startswith(FOREIGN_PREFIXES)
 
 
 def _is_network_setting(name: str) -> bool:
-    return name in NETWORK or name.lower().endswith("_proxy")
+    return name in NETWORK_VARIABLES or name.lower().endswith("_proxy")
 
 
 def replace_environment(wanted: Mapping[str, str]) -> None:
@@ -141,5 +145,5 @@ def _callers_folders() -> list[str]:
     return [folder for folder in os.environ.get("PATH", "").split(os.pathsep) if folder.startswith("/")]
 
 
-def _joined(folders: list[str]) -> str:
+def _as_search_path(folders: list[str]) -> str:
     return os.pathsep.join(dict.fromkeys(folders))

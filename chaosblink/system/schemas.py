@@ -9,10 +9,12 @@ from difflib import get_close_matches
 from functools import cache
 from typing import Any
 
-from chaosblink.system.redaction import REDACTION_MARK, looks_harmless, redacted_values
+from chaosblink.system.misplaced_secrets import looks_harmless
+from chaosblink.system.redaction import redacted_values
+from chaosblink.system.secret_patterns import REDACTION_MARK
 
 Schema = dict[str, Any]
-NEAR = 0.7
+MIN_SIMILARITY = 0.7
 """The minimum similarity (difflib's ratio, 0 to 1) between a misspelt name and the intended one."""
 
 
@@ -22,7 +24,7 @@ def schema_problems(content: Any, schema: Schema, partial: bool = False) -> Iter
     The hint is the `description` in the schema, or else the library's message. With `partial`, required keys may be
     missing. A refused value is quoted only if it is plain words, because it may be a misplaced secret.
     """
-    for error in _validator()(schema).iter_errors(content):
+    for error in _validator_class()(schema).iter_errors(content):
         dotted_key = ".".join(str(key) if str(key).isprintable() else repr(key) for key in error.absolute_path)
         written = json.dumps(error.instance, ensure_ascii=False, default=str)
         message = " ".join(error.message.split())
@@ -46,7 +48,7 @@ def schema_problems(content: Any, schema: Schema, partial: bool = False) -> Iter
 
 
 @cache
-def _validator() -> Any:
+def _validator_class() -> Any:
     """Return the class that checks a schema; building it takes longer than most checks."""
     from jsonschema import Draft4Validator, Draft7Validator, validators  # imported on demand: takes 0.2 s
 
@@ -58,7 +60,7 @@ def _validator() -> Any:
 
 def dotted_keys(node: Schema, schema: Schema, before: str = "") -> Iterator[str]:
     """Yield every dotted key that `node`, a part of `schema`, names. Each gets the prefix `before`."""
-    for name, inner in _resolved(node, schema).get("properties", {}).items():
+    for name, inner in _follow_ref(node, schema).get("properties", {}).items():
         yield f"{before}{name}"
         yield from dotted_keys(inner, schema, f"{before}{name}.")
 
@@ -70,7 +72,7 @@ def subschema(node: Schema, key: str | None, schema: Schema) -> Schema:
     else:
         patterns = (inner for pattern, inner in node.get("patternProperties", {}).items() if re.search(pattern, key))
         inner_schema = node.get("properties", {}).get(key) or next(patterns, node.get("additionalProperties"))
-    return _resolved(inner_schema, schema) if isinstance(inner_schema, dict) else {}
+    return _follow_ref(inner_schema, schema) if isinstance(inner_schema, dict) else {}
 
 
 def did_you_mean(key: str, known: Collection[str]) -> str:
@@ -80,7 +82,7 @@ def did_you_mean(key: str, known: Collection[str]) -> str:
     """
     parent, _, name = key.rpartition(".")
     siblings = {other.rpartition(".")[2].lower(): other for other in known if other.rpartition(".")[0] == parent}
-    if similar := get_close_matches(name.lower(), siblings, n=1, cutoff=NEAR):
+    if similar := get_close_matches(name.lower(), siblings, n=1, cutoff=MIN_SIMILARITY):
         return f", did you mean {siblings[similar[0]]}?"
     namesakes = [other for other in known if other.lower().endswith(f".{name.lower()}")]
     if nearest := get_close_matches(key, namesakes, n=1, cutoff=0):
@@ -88,7 +90,7 @@ def did_you_mean(key: str, known: Collection[str]) -> str:
     return ""
 
 
-def _resolved(node: Schema, schema: Schema) -> Schema:
+def _follow_ref(node: Schema, schema: Schema) -> Schema:
     """Return the definition to which a node refers with `$ref`, or else the node itself."""
     return dict(schema["definitions"][node["$ref"].rpartition("/")[2]]) if "$ref" in node else node
 
@@ -104,16 +106,16 @@ def _check_other_keys(validator: Any, allowed: Any, content: Any, node: Schema) 
     for name in content if isinstance(content, dict) else ():
         if name in known or any(re.search(pattern, name) for pattern in node.get("patternProperties", {})):
             continue
-        if allowed is False or _misspelt(name, known):
+        if allowed is False or _looks_misspelt(name, known):
             yield ValidationError("unknown", path=[name])
         else:
             yield from validator.descend(content[name], allowed, path=name)
 
 
-def _misspelt(name: str, known: Schema) -> bool:
+def _looks_misspelt(name: str, known: Schema) -> bool:
     """Return whether an unknown name resembles a known one, or shares a prefix such as `PG_` with one."""
     known_names = [key.lower() for key in known]
     known_prefixes = {key.partition("_")[0] for key in known_names if "_" in key}
     if name.lower().partition("_")[0] in known_prefixes:
         return True
-    return bool(get_close_matches(name.lower(), known_names, n=1, cutoff=NEAR))
+    return bool(get_close_matches(name.lower(), known_names, n=1, cutoff=MIN_SIMILARITY))

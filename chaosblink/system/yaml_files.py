@@ -9,40 +9,34 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Any, cast
+from typing import IO, Any
 
 import yaml
 
-from chaosblink.system.redaction import looks_harmless
+from chaosblink.system.misplaced_secrets import looks_harmless
 from chaosblink.system.scalars import UnquotedScalar
 from chaosblink.system.text_files import FileError, read_text
+from chaosblink.system.yaml_limits import (
+    FASTEST_LOADER,
+    TooLargeError,
+    check_size,
+)
 
-_MOST_REPEATED = 100_000
-"""How many values the aliases of one text may repeat. A long value counts once more for every 100 characters."""
-_DEEPEST = 100
-"""How many lists and mappings may be inside each other, with those that aliases stand for."""
-_FASTEST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-"""libyaml's loader if available, which is ten times as fast as PyYAML's own."""
 _NEEDS_QUOTES = "YAML takes a text that begins with !, & or * for a tag, an anchor or an alias; put text in quotes"
 
 
-class _TooLargeError(yaml.MarkedYAMLError):
-    """A text is beyond a limit. The message quotes nothing of it."""
-
-
-class _Limited(_FASTEST):  # type: ignore[misc, valid-type]
+class _LimitedLoader(FASTEST_LOADER):  # type: ignore[misc, valid-type]
     """Refuse a text that is too deep, or whose aliases expand too far, before anything is built from it."""
 
     def __init__(self, stream: str | bytes | IO[Any]) -> None:
         text = stream if isinstance(stream, str | bytes) else stream.read()
         with suppress(yaml.scanner.ScannerError, yaml.parser.ParserError):  # raised again when that document is read
-            _check_size(text)
+            check_size(text)
         super().__init__(text)
 
 
-LOADER: Any = _Limited
+LOADER: Any = _LimitedLoader
 """The base of every loader, so that each has the limits."""
 
 
@@ -69,18 +63,18 @@ def read_yaml(path: Path, written: bool = False) -> Any:
 def parse_yaml(text: str, path: Path, written: bool = False) -> Any:
     """Return what the text of a YAML file holds; FileError as `read_yaml`."""
     try:
-        return yaml.load(text, Loader=_AsWritten if written else _Decimal)
+        return yaml.load(text, Loader=_TextKeepingLoader if written else _DecimalLoader)
     except yaml.MarkedYAMLError as error:
         place = error.problem_mark or error.context_mark
         line = place.line + 1 if place else 1
-        raise FileError(f"{path}, line {line}: {_cause(text, line, error)}") from None
+        raise FileError(f"{path}, line {line}: {_explain_error(text, line, error)}") from None
     except yaml.YAMLError as error:
         raise FileError(f"{path}: {' '.join(str(error).split())}") from None
 
 
-def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
+def _explain_error(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
     """Return the cause of an error in plain words, with hints for the usual mistakes that YAML's messages hide."""
-    if isinstance(error, _TooLargeError):
+    if isinstance(error, TooLargeError):
         return str(error.problem)
     lines = text.split("\n")[:line]
     if re.match(r" *\t", lines[-1]):
@@ -94,60 +88,12 @@ def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
     return message
 
 
-@dataclass
-class _Size:
-    """How many values a node has, and how many levels, once its aliases are expanded."""
-
-    values: int = 1
-    levels: int = 0
-    complete: bool = True
-    """False for a list or a mapping whose end has not been read yet."""
-
-
-def _check_size(text: str | bytes) -> None:
-    """Raise _TooLargeError at the first place where a text exceeds a limit; all its documents share one allowance.
-
-    This reads the parser's events, because libyaml crashes the process when it composes a very deep document.
-    """
-    anchors: dict[str | None, _Size] = {}  # nodes without an anchor land under None, where no alias looks
-    open_nodes = [_Size()]  # a root, and the lists and mappings around the current event
-    repeated = 0
-    for event in yaml.parse(text, Loader=_FASTEST):
-        size = _Size(values=0)  # of the node that this event completes, if any
-        if isinstance(event, yaml.CollectionStartEvent):
-            anchors[event.anchor] = _Size(levels=1, complete=False)
-            open_nodes.append(anchors[event.anchor])
-        elif isinstance(event, yaml.CollectionEndEvent):
-            size = open_nodes.pop()
-            size.complete = True
-        elif isinstance(event, yaml.ScalarEvent):
-            size = anchors[event.anchor] = _Size(values=1 + len(event.value) // 100)
-        elif isinstance(event, yaml.AliasEvent):
-            size = anchors.get(event.anchor, size)  # the loader reports an unknown one
-            repeated += size.values
-        if problem := _exceeded(size, len(open_nodes) - 1, repeated):
-            raise _TooLargeError(problem=problem, problem_mark=cast("yaml.Mark", event.start_mark))
-        parent = open_nodes[-1]
-        parent.values += size.values
-        parent.levels = max(parent.levels, size.levels + 1)
-
-
-def _exceeded(size: _Size, depth: int, repeated: int) -> str:
-    if not size.complete:
-        return "an alias is inside the value that it stands for: remove it"
-    if repeated > _MOST_REPEATED:
-        return f"aliases repeat more than {_MOST_REPEATED:,} values: use fewer aliases inside each other"
-    if depth + size.levels > _DEEPEST:
-        return f"lists and mappings are more than {_DEEPEST} levels deep: look for missing brackets, or flatten them"
-    return ""
-
-
-class _EachKeyOnce(_Limited):
+class _UniqueKeysLoader(_LimitedLoader):
     """Reject duplicate keys, which YAML forbids and PyYAML silently accepts."""
 
     def construct_document(self, node: yaml.Node) -> Any:
         """Check the document as written; merged mappings (`<<`) may repeat a key afterwards."""
-        _check_keys(node, set())
+        _refuse_duplicate_keys(node, set())
         return super().construct_document(node)
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
@@ -160,7 +106,7 @@ class _EachKeyOnce(_Limited):
             raise yaml.MarkedYAMLError(problem=problem, problem_mark=node.start_mark) from None
 
 
-class _Decimal(_EachKeyOnce):
+class _DecimalLoader(_UniqueKeysLoader):
     """Read no number as octal or as base 60."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
@@ -173,7 +119,7 @@ class _Decimal(_EachKeyOnce):
         return super().construct_object(node, deep)
 
 
-class _AsWritten(_EachKeyOnce):
+class _TextKeepingLoader(_UniqueKeysLoader):
     """Keep the text of switches, numbers, dates and nulls."""
 
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
@@ -184,29 +130,29 @@ class _AsWritten(_EachKeyOnce):
         return value
 
 
-def _check_keys(node: yaml.Node, checked: set[int]) -> None:
+def _refuse_duplicate_keys(node: yaml.Node, checked: set[int]) -> None:
     """Raise for a duplicate key below a node. `checked` has the visited nodes, which aliases may lead to again."""
     if id(node) in checked:
         return
     checked.add(id(node))
     if isinstance(node, yaml.SequenceNode):
         for item in node.value:
-            _check_keys(item, checked)
+            _refuse_duplicate_keys(item, checked)
     elif isinstance(node, yaml.MappingNode):
         seen = set()
         for key, inner in node.value:
             if isinstance(key, yaml.ScalarNode) and key.value in seen:
                 raise yaml.MarkedYAMLError(problem=f"the key {key.value} occurs twice", problem_mark=key.start_mark)
             seen.add(key.value if isinstance(key, yaml.ScalarNode) else id(key))
-            _check_keys(inner, checked)
+            _refuse_duplicate_keys(inner, checked)
 
 
-class _Lenient(_Limited):
+class _LenientLoader(_LimitedLoader):
     """Read as Helm and Kubernetes do: a key may repeat, and dates and `=` are text."""
 
 
 for _tag in ("timestamp", "value", "binary"):
-    _Lenient.add_constructor(f"tag:yaml.org,2002:{_tag}", _Lenient.construct_scalar)
+    _LenientLoader.add_constructor(f"tag:yaml.org,2002:{_tag}", _LenientLoader.construct_scalar)
 
 
 def kubernetes_documents(text: str, name: str) -> list[tuple[yaml.Node, Any]]:
@@ -214,14 +160,14 @@ def kubernetes_documents(text: str, name: str) -> list[tuple[yaml.Node, Any]]:
     documents = []
     line = 1  # where the current document starts, for errors without a position
     try:
-        loader = _Lenient(text)
+        loader = _LenientLoader(text)
         while loader.check_node():
             node = loader.get_node()
             line = node.start_mark.line + 1
             documents.append((node, loader.construct_document(node)))
-    except (_TooLargeError, yaml.scanner.ScannerError, yaml.parser.ParserError) as error:
+    except (TooLargeError, yaml.scanner.ScannerError, yaml.parser.ParserError) as error:
         line = error.problem_mark.line + 1 if error.problem_mark else line
-        raise FileError(f"{name}, line {line}: {_cause(text, line, error)}") from None
+        raise FileError(f"{name}, line {line}: {_explain_error(text, line, error)}") from None
     except (yaml.YAMLError, ValueError, KeyError) as error:
         line = mark.line + 1 if (mark := getattr(error, "problem_mark", None)) else line
         raise FileError(f"{name}, line {line}: an alias, a tag or a character is not valid; quote the text") from None

@@ -11,7 +11,7 @@ import pytest
 
 from blinkchamber.rounds.extras import PlatformExtras
 from chaosblink.clients.address_book import current_instances, follow_address_book, read_address_book, update_instances
-from chaosblink.clients.prober import Recorder
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import Spec
 from chaosblink.history import read_events
 from chaosblink.observer.spec import ObserverSpec

@@ -14,7 +14,8 @@ from pathlib import Path
 import pytest
 
 from chaosblink.clients.paths import make_client
-from chaosblink.clients.prober import Prober, Recorder
+from chaosblink.clients.prober import Prober
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations
 from chaosblink.products.identity.login_path import login_once

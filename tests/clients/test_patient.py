@@ -11,7 +11,8 @@ import pytest
 import redis
 
 from chaosblink.clients.paths import make_client
-from chaosblink.clients.prober import PatientProber, Recorder
+from chaosblink.clients.patient_prober import PatientProber
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import focus_paths, patient_paths
 from chaosblink.instances import Service

@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from chaosblink.clients.connections import Attempt, Refused, judge
-from chaosblink.clients.prober import Prober, Recorder, record_own_stalls
+from chaosblink.clients.prober import Prober
+from chaosblink.clients.recorder import Recorder, record_own_stalls
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import Operation, Outcome, read_events, read_operations
 

@@ -6,7 +6,8 @@ import asyncio
 
 import pytest
 
-from chaosblink.clients import applications, connections
+from chaosblink.clients import applications
+from chaosblink.clients.pool import Pool
 
 
 def test_attempts_to_reconnect_are_spread_out(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -22,7 +23,7 @@ def test_attempts_to_reconnect_are_spread_out(monkeypatch: pytest.MonkeyPatch) -
 
     async def take_ten() -> None:
         nonlocal away
-        kept = connections.Pool(connect, 8, apart_s=0.1)
+        kept = Pool(connect, 8, backoff_s=0.1)
         for _ in range(10):
             with pytest.raises(ConnectionRefusedError):
                 await kept.take()
@@ -32,7 +33,7 @@ def test_attempts_to_reconnect_are_spread_out(monkeypatch: pytest.MonkeyPatch) -
         assert [await kept.take() for _ in range(8)] == ["a connection"] * 8
         assert len(pauses) == 10
 
-    monkeypatch.setattr(connections.asyncio, "sleep", sleep)
+    monkeypatch.setattr(asyncio, "sleep", sleep)
     asyncio.run(take_ten())
 
 
@@ -44,7 +45,7 @@ def test_an_operation_that_gives_up_leaves_its_connection_to_the_next() -> None:
         return str(await begun[-1])
 
     async def give_up_and_take() -> None:
-        kept = connections.Pool(connect, 1, apart_s=0.1)
+        kept = Pool(connect, 1, backoff_s=0.1)
         impatient = asyncio.ensure_future(kept.take())
         while not begun:
             await asyncio.sleep(0)
@@ -64,13 +65,13 @@ def test_a_free_connection_goes_to_the_operation_with_the_most_time_left() -> No
     async def connect() -> str:
         return "the only one"
 
-    async def operate(kept: connections.Pool[str], name: str) -> None:
+    async def operate(kept: Pool[str], name: str) -> None:
         connection = await kept.take()
         served.append(name)
         kept.give(connection)
 
     async def queue_up() -> None:
-        kept = connections.Pool(connect, 1)
+        kept = Pool(connect, 1)
         held = await kept.take()
         waiting = [asyncio.ensure_future(operate(kept, name)) for name in ("oldest", "older", "newest", "gave up")]
         await asyncio.sleep(0)

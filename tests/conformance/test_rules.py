@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from chaosblink import components
-from chaosblink.conformance.live import rules_of
+from chaosblink.conformance.rule_catalog import rules_of
 from chaosblink.experiments import resolver
 from chaosblink.platforms.file.platform_file import Parts
 

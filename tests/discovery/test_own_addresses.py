@@ -2,7 +2,7 @@
 
 import pytest
 
-from chaosblink.discovery import members
+from chaosblink.discovery import member_addresses
 from chaosblink.instances import Instance
 
 HOSTS = {"db1": "10.0.0.1", "db1.example.org": "10.0.0.1", "primary.example.org": "10.0.0.1", "db1.proxy": "10.0.0.9"}
@@ -22,5 +22,8 @@ HOSTS = {"db1": "10.0.0.1", "db1.example.org": "10.0.0.1", "primary.example.org"
     ],
 )
 def test_a_service_is_tied_only_by_the_servers_own_names(entrances, is_tied, monkeypatch):
-    monkeypatch.setattr(members, "_addresses", lambda host: {HOSTS.get(host, host)})
-    assert members.clients_are_pinned_to(Instance("db1", "postgresql", 0, "10.0.0.1", 5432, "a"), entrances) == is_tied
+    monkeypatch.setattr(member_addresses, "_ip_addresses", lambda host: {HOSTS.get(host, host)})
+    assert (
+        member_addresses.clients_are_pinned_to(Instance("db1", "postgresql", 0, "10.0.0.1", 5432, "a"), entrances)
+        == is_tied
+    )

@@ -16,7 +16,7 @@ LEFT = {
     # the words of recorded runs, which are read without the products
     "history.py": {"EDGE_REDIS", "pgpool", "postgresql", "redis", "sentinel"},
     # default passwords and options that hold one, in any program's log
-    "system/redaction.py": {"postgres", "redis", "sentinel", "vault"},
+    "system/secret_patterns.py": {"postgres", "redis", "sentinel", "vault"},
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets
     "cli/errors.py": {"VaultDown"},
     "system/environment.py": {"VAULT_"},

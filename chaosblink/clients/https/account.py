@@ -41,22 +41,22 @@ class Account:
         self.secrets = set(service.value(SECRETS_FILE).splitlines())
         """Every secret that the path has used, so that no quotation and no log shows one."""
 
-    def from_files(self, request: str) -> dict[str, str]:
+    def headers_from_files(self, request_key: str) -> dict[str, str]:
         """Return a request's headers that come from files, as they are now.
 
         A file may be empty or missing while it is renewed. Its last usable content then stays in use.
         """
-        headers = self._file_headers.get(request, [])
+        headers = self._file_headers.get(request_key, [])
         latest = self._latest_secrets
         for header in headers:
             with suppress(OSError, UnicodeError):
                 secret = Path(header.file).read_text(encoding="utf-8").strip()
                 if secret and secret.isprintable():
                     latest[header.file] = secret
-        self.hide(latest.values())
+        self.add_secrets(latest.values())
         return {header.name: header.prefix + latest[header.file] for header in headers if header.file in latest}
 
-    def hide(self, secrets: Iterable[str]) -> None:
+    def add_secrets(self, secrets: Iterable[str]) -> None:
         """Add to the secrets that are redacted, here and in the run's other processes."""
         for secret in {*secrets} - self.secrets:
             self.secrets.add(secret)

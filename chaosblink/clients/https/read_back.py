@@ -15,8 +15,10 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from pathlib import Path
+from typing import Any, TypeVar
 
 import aiohttp
 import tenacity
@@ -51,12 +53,18 @@ MAY_BE_ERROR_PAGES = (
 )
 
 
+T = TypeVar("T")
+
+
 class Unreadable(Exception):
     """The application's answers show neither that a write is there nor that it is missing."""
 
 
 class ReadBack:
-    """The `read_back` of one path. Each request is repeated for up to `patience_s` until its answer is clear."""
+    """The `read_back` of one path. Each request is repeated for up to `patience_s` until its answer is clear.
+
+    After a fault, call `stored_ids` first. `doubtful_losses` and `describe_missing` then use the answers that it got.
+    """
 
     def __init__(self, client: HttpPath, path: PathSpec, patience_s: float) -> None:
         assert client.read_back
@@ -65,39 +73,41 @@ class ReadBack:
         self._deadline_s = path.deadline_ms / 1000
         settings = self._request.settings
         self._not_found_statuses = [int(settings["missing"])] if "missing" in settings else NOT_FOUND_STATUSES
-        self._notes = client.account.notes()
+        self._acknowledgements = client.account.notes()
         """By write id, what its acknowledgement had: the `values` that the server assigned, and its `words`."""
-        self._answers: dict[str, str] = {}
+        self._last_answers: dict[str, str] = {}
         """By the id of a missing write, a description of the last answer to its `read_back`."""
-        self._retrying = tenacity.AsyncRetrying(
+        self._retry_policy = tenacity.AsyncRetrying(
             retry=tenacity.retry_if_exception_type(Unreadable),
             stop=tenacity.stop_after_delay(patience_s),
             wait=tenacity.wait_fixed(RETRY_AFTER_S),
             reraise=True,
         )
 
-    async def prove(self) -> None:
+    async def verify_answers_are_meaningful(self) -> None:
         """Raise Unreadable unless `read_back` finds a new write, and does not find an id that was never written."""
-        written_id: str = await self._retrying.copy()(self._write)
-        self._notes = self._client.account.notes()
+        written_id = await self._retry_while_unreadable(self._make_new_write)
+        self._acknowledgements = self._client.account.notes()
         unwritten_id = new_write_id()
-        self._notes[unwritten_id] = self._notes.get(written_id, {})  # its request needs server-assigned values too
-        await self._retrying.copy()(self._expect, written_id, is_stored=True)
-        await self._retrying.copy()(self._expect, unwritten_id, is_stored=False)
+        self._acknowledgements[unwritten_id] = self._acknowledgements.get(
+            written_id, {}
+        )  # its request needs server-assigned values too
+        await self._retry_while_unreadable(self._expect_known_fate, written_id, is_stored=True)
+        await self._retry_while_unreadable(self._expect_known_fate, unwritten_id, is_stored=False)
 
-    async def held(self, ids: list[str]) -> list[str]:
+    async def stored_ids(self, ids: list[str]) -> list[str]:
         """Return those of the ids that the application has; Unreadable if that is unclear for any.
 
         It asks again for the missing ones, until none has turned up for `LATE_WRITE_GRACE_S`.
         """
-        await self.prove()
+        await self.verify_answers_are_meaningful()
         missing = ids
         last_turned_up = time.monotonic()
         while True:
             pass_began = time.monotonic()
             missing_before = missing
-            missing = await self._missing(missing_before)
-            await self.prove()
+            missing = await self._ask_which_are_missing(missing_before)
+            await self.verify_answers_are_meaningful()
             if len(missing) < len(missing_before):
                 last_turned_up = time.monotonic()
             if not missing or pass_began - last_turned_up >= LATE_WRITE_GRACE_S:
@@ -105,47 +115,56 @@ class ReadBack:
                 return [write_id for write_id in ids if write_id not in lost]
             await asyncio.sleep(LATE_WRITE_GRACE_S / 2)  # between two passes
 
-    async def unproven(self, writes: list[Operation], held: set[str]) -> dict[str, list[str]]:
+    async def doubtful_losses(self, writes: list[Operation], stored_ids: set[str]) -> dict[str, list[str]]:
         """Return the ids of the missing writes that need not be lost (doubts 2 and 3), by the message that says why."""
-        stored = [write for write in writes if write.id in held]
-        missing = [write for write in writes if write.id not in held]
-        too_old = await self._too_old(missing, stored)
-        words = {write.id: set(self._notes.get(write.id, {}).get("words", ())) for write in writes}
+        stored = [write for write in writes if write.id in stored_ids]
+        missing = [write for write in writes if write.id not in stored_ids]
+        possibly_expired = await self._possibly_expired(missing, stored)
+        words = {write.id: set(self._acknowledgements.get(write.id, {}).get("words", ())) for write in writes}
+        # A missing write is doubtful if its acknowledgement lacks a word that those of all stored writes have.
         words_of_success = set.intersection(*(words[write.id] for write in stored)) if stored else set()
         answered_oddly = [
-            write.id for write in missing if not words_of_success <= words[write.id] and write.id not in too_old
+            write.id
+            for write in missing
+            if not words_of_success <= words[write.id] and write.id not in possibly_expired
         ]
-        by_reason = {MAY_HAVE_EXPIRED: too_old, MAY_BE_ERROR_PAGES: answered_oddly}
+        by_reason = {MAY_HAVE_EXPIRED: possibly_expired, MAY_BE_ERROR_PAGES: answered_oddly}
         return {reason: ids for reason, ids in by_reason.items() if ids}
 
-    async def _too_old(self, missing: list[Operation], stored: list[Operation]) -> list[str]:
+    async def _possibly_expired(self, missing: list[Operation], stored: list[Operation]) -> list[str]:
         """Return the ids of the missing writes that may have expired, because no older write is found either."""
         user_rules_out_expiry = self._request.settings.get(FINDS_OLD_WRITES) == "yes"
         if not missing or user_rules_out_expiry:
             return []
-        oldest = min(stored, key=lambda write: write.end, default=None)
-        if oldest and await self._missing([oldest.id]):  # it has left the list while we were reading
-            oldest = None
-        return [write.id for write in missing if not oldest or write.start < oldest.end]
+        oldest_stored = min(stored, key=lambda write: write.end, default=None)
+        if oldest_stored and await self._ask_which_are_missing(
+            [oldest_stored.id]
+        ):  # it has left the list while we were reading
+            oldest_stored = None
+        return [write.id for write in missing if not oldest_stored or write.start < oldest_stored.end]
 
-    def example(self, write_id: str) -> str:
+    def describe_missing(self, write_id: str) -> str:
         """Return a missing write's id, what the server called it, and the last answer to its `read_back`."""
-        values = self._notes.get(write_id, {}).get("values", {})
+        values = self._assigned_values(write_id)
         details = []
         for placeholder, value in values.items():
             without_query = value.partition("?")[0]
             details.append(f"{placeholder} was {quotes.without_secrets(without_query, self._client.account.secrets)}")
-        details.append(f"`{READ_BACK_KEY}` got {self._answers[write_id]}")
+        details.append(f"`{READ_BACK_KEY}` got {self._last_answers[write_id]}")
         return f"{write_id}: {', '.join(details)}"
 
-    async def _missing(self, ids: list[str]) -> list[str]:
+    def _assigned_values(self, write_id: str) -> dict[str, str]:
+        """Return what the server has called a write, as in `{"{answer.id}": "17"}`; empty if it keeps our id."""
+        return dict(self._acknowledgements.get(write_id, {}).get("values", {}))
+
+    async def _ask_which_are_missing(self, ids: list[str]) -> list[str]:
         """Ask for each id, several at a time, and return those that the application lacks."""
         waiting = iter(ids)  # shared by the tasks
         missing: list[str] = []
 
         async def ask() -> None:
             for write_id in waiting:
-                if not await self._retrying.copy()(self._has, write_id):
+                if not await self._retry_while_unreadable(self._is_stored, write_id):
                     missing.append(write_id)
 
         try:
@@ -156,7 +175,10 @@ class ReadBack:
             raise errors.exceptions[0] from None
         return missing
 
-    async def _write(self) -> str:
+    async def _retry_while_unreadable(self, step: Callable[..., Awaitable[T]], *arguments: Any, **options: Any) -> T:
+        return await self._retry_policy.copy()(step, *arguments, **options)  # a copy, since concurrent tasks share it
+
+    async def _make_new_write(self) -> str:
         """Make a new write, and return its id."""
         attempt = Attempt(id="", due=0, start=0, deadline_s=self._deadline_s)  # the client chooses the id
         try:
@@ -167,42 +189,48 @@ class ReadBack:
             raise Unreadable(f"a new write got no answer ({type(error).__name__})") from None
         return attempt.id
 
-    async def _expect(self, write_id: str, is_stored: bool) -> None:
+    async def _expect_known_fate(self, write_id: str, is_stored: bool) -> None:
         """Raise Unreadable, with advice for the user, if `read_back` is wrong about a write whose fate we know."""
-        if await self._has(write_id) == is_stored:
+        if await self._is_stored(write_id) == is_stored:
             return
         if is_stored:
-            hint = 'its answer must show the field with "{id}"' if self._client.assigned else HINT_SERVER_ASSIGNS_ID
+            hint = (
+                'its answer must show the field with "{id}"'
+                if self._client.assigned_placeholders
+                else HINT_SERVER_ASSIGNS_ID
+            )
             raise Unreadable(
                 f"it does not find a write that was just acknowledged; check its url and `contains`; {hint}"
             )
         raise Unreadable("it finds an id that was never written; set `contains` to a text that only a stored write has")
 
-    async def _has(self, write_id: str) -> bool:
+    async def _is_stored(self, write_id: str) -> bool:
         """Return whether the application has a write; Unreadable if its answer shows neither."""
-        values = self._notes.get(write_id, {}).get("values", {})
-        if self._client.assigned and not values:
+        values = self._assigned_values(write_id)
+        if self._client.assigned_placeholders and not values:
             raise Unreadable("the id that the server gave a write was not recorded")
         attempt = Attempt(write_id, due=0, start=0, deadline_s=0)  # it only carries the id
         try:
-            reply = await asyncio.wait_for(self._client.ask(READ_BACK_KEY, attempt, values), self._deadline_s)
+            reply = await asyncio.wait_for(
+                self._client.send_logged_in(READ_BACK_KEY, attempt, values), self._deadline_s
+            )
         except Refused:
             raise Unreadable(self._client.last_refusal) from None
         except NETWORK_ERRORS as error:  # its text may have the URL, and with it a secret
             raise Unreadable(f"it got no answer ({type(error).__name__})") from None
         if reply.status in self._not_found_statuses:
-            self._answers[write_id] = self._client.wrong_status(self._request, reply)
+            self._last_answers[write_id] = self._client.describe_status(self._request, reply)
             return False
-        if reply.status != self._request.status:
-            raise Unreadable(self._client.wrong_status(self._request, reply))
+        if reply.status != self._request.expected_status:
+            raise Unreadable(self._client.describe_status(self._request, reply))
         # A new leader gives a lost write's number to another write. So a record found by its number must show our id.
         is_ours = not values or write_id.encode() in reply.text.lower()
-        is_stored = is_ours and replace(self._request, values=values).has_text(reply, write_id)
+        is_stored = is_ours and replace(self._request, values=values).finds_expected_text(reply, write_id)
         if not is_stored and len(reply.text) >= MAX_ANSWER_BYTES:
             raise Unreadable("its answer is too long to be searched; ask for one write only")
         if not is_stored:
             lacking = "the text of `contains`" if is_ours else "that id"
-            self._answers[write_id] = f"status {reply.status} and {len(reply.text)} bytes without {lacking}"
+            self._last_answers[write_id] = f"status {reply.status} and {len(reply.text)} bytes without {lacking}"
         return is_stored
 
 
@@ -210,7 +238,7 @@ async def why_unusable(client: HttpPath, path: PathSpec) -> str:
     """Return why a path's `read_back` cannot show which writes are lost; empty if it can, or if there is none."""
     try:
         if client.read_back:
-            await ReadBack(client, path, LATE_WRITE_GRACE_S).prove()
+            await ReadBack(client, path, LATE_WRITE_GRACE_S).verify_answers_are_meaningful()
     except Unreadable as error:
         return f"{READ_BACK_KEY}: {error}"
     return ""
@@ -227,16 +255,17 @@ def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
     why_unreadable = ""
     try:
         with asyncio.Runner() as loop:
-            held_ids = loop.run(reader.held([op.id for op in acknowledged]))
-            unproven = loop.run(reader.unproven(acknowledged, set(held_ids)))
+            held_ids = loop.run(reader.stored_ids([op.id for op in acknowledged]))
+            doubtful_by_reason = loop.run(reader.doubtful_losses(acknowledged, set(held_ids)))
     except Unreadable as error:
         held_ids = []
-        unproven = {}
+        doubtful_by_reason = {}
         why_unreadable = f"{READ_BACK_KEY}: {error}"
     read_at = time.monotonic_ns()
     doubts = [
-        f"{len(missing)} of {len(acknowledged)} writes are missing (such as {reader.example(missing[0])}), {reason}"
-        for reason, missing in unproven.items()
+        f"{len(missing)} of {len(acknowledged)} writes are missing "
+        f"(such as {reader.describe_missing(missing[0])}), {reason}"
+        for reason, missing in doubtful_by_reason.items()
     ]
     store = store_of(path.path)
     read = FinalRead(
@@ -247,7 +276,8 @@ def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
         ids=held_ids,
         complete=not why_unreadable,
         why=why_unreadable,
-        removed=[write_id for missing in unproven.values() for write_id in missing],
+        # The checkers do not count `removed` writes as lost.
+        removed=[write_id for missing in doubtful_by_reason.values() for write_id in missing],
         removed_why="; ".join(doubts),
     )
     return [read]

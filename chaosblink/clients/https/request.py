@@ -66,16 +66,17 @@ class Reply(NamedTuple):
     location: str
     cookies: tuple[tuple[str, str], ...] = ()
 
-    def value(self, placeholder: str) -> str:
+    def value_for(self, placeholder: str) -> str:
         """Return the text or number that a placeholder such as `{answer.data.id}` stands for, or nothing."""
-        keys = placeholder.strip("{}").split(".")[1:]
+        keys = placeholder.strip("{}").split(".")[1:]  # without any, it stands for the whole answer
         try:
             value: Any = json.loads(self.text) if keys else self.text.decode().strip().strip('"')
             for key in keys:
                 value = value[int(key) if isinstance(value, list) else key]
         except (ValueError, LookupError, TypeError, RecursionError):
             return ""
-        return str(value) if type(value) in (str, int) and str(value).isprintable() else ""
+        is_text_or_number = type(value) in (str, int)  # `isinstance` would let a bool pass
+        return str(value) if is_text_or_number and str(value).isprintable() else ""
 
     def words(self) -> list[str]:
         """Return the words at the answer's start. They may show that an answer with status 200 was an error page."""
@@ -94,8 +95,8 @@ class Request:
     """What its placeholders other than `{id}` stand for."""
 
     @property
-    def status(self) -> int:
-        """The expected status."""
+    def expected_status(self) -> int:
+        """The status of a successful answer."""
         return int(self.settings.get("status", 200))
 
     async def send(self, attempt: Attempt) -> Reply:
@@ -110,11 +111,11 @@ class Request:
         trace.on_connection_create_end.append(connected)
         method = self.settings.get("method", "POST" if "body" in self.settings else "GET")
         url = self.settings["url"]
-        is_whole_url = url == LOCATION_PLACEHOLDER
-        url = self._filled(url, attempt.id, escape=str if is_whole_url else _escape_for_url)
-        headers = {name: self._filled(value, attempt.id) for name, value in self.headers.items()}
+        is_whole_url = url == LOCATION_PLACEHOLDER  # its value is a URL already, and must not be escaped
+        url = self._fill_in(url, attempt.id, escape=str if is_whole_url else _escape_for_url)
+        headers = {name: self._fill_in(value, attempt.id) for name, value in self.headers.items()}
         if body := self.settings.get("body"):
-            body = self._filled(body, attempt.id, escape=_escape_for_json if is_json(body) else quote)
+            body = self._fill_in(body, attempt.id, escape=_escape_for_json if is_json(body) else quote)
         if body and is_json(body):
             headers = merged_headers({"Content-Type": "application/json"}, headers)
         async with (
@@ -127,27 +128,25 @@ class Request:
         cookies = tuple((name, each.coded_value) for name, each in answer.cookies.items() if each.value)
         return Reply(answer.status, text, answer.content_type, answer.headers.get("location", ""), cookies)
 
-    def _filled(self, text: str, write_id: str, escape: Callable[[str], str] = str) -> str:
+    def _fill_in(self, text: str, write_id: str, escape: Callable[[str], str] = str) -> str:
         """Replace the placeholders in a text with their values. One without a value stays as it is."""
         values = {**self.values, ID_PLACEHOLDER: write_id}
         return _PLACEHOLDER.sub(lambda match: escape(values[match[0]]) if match[0] in values else match[0], text)
 
-    def uses(self, placeholders: re.Pattern[str]) -> list[str]:
+    def placeholders(self, pattern: re.Pattern[str]) -> list[str]:
         """Return those of its placeholders that match a pattern."""
-        return placeholders.findall(
-            " ".join([self.settings["url"], self.settings.get("body", ""), *self.headers.values()])
-        )
+        return pattern.findall(" ".join([self.settings["url"], self.settings.get("body", ""), *self.headers.values()]))
 
-    def has_text(self, reply: Reply, write_id: str) -> bool:
+    def finds_expected_text(self, reply: Reply, write_id: str) -> bool:
         """Return whether the answer has the text of `contains`; a redirect may have it in its `Location`."""
-        expected = self._filled(self.settings.get("contains", ""), write_id)
+        expected = self._fill_in(self.settings.get("contains", ""), write_id)
         is_redirect = 300 <= reply.status < 400
         return expected.encode() in reply.text or (is_redirect and expected in reply.location)
 
     def status_mismatch(self, reply: Reply, secrets: Iterable[str]) -> Mismatch:
         """Describe an unexpected status in the server's words. The server may echo a secret, so redact all we sent."""
         reason = f"status:{reply.status}"
-        why = f"status {reply.status} instead of {self.status}"
+        why = f"status {reply.status} instead of {self.expected_status}"
         header_words = [word for value in self.headers.values() for word in (value, *re.split("[ =;]", value))]
         hidden = [*header_words, *secrets]
         if redirect := _QUERY_OR_USER.sub("", reply.location):
@@ -162,11 +161,14 @@ class Request:
 
 
 class Mismatch(NamedTuple):
-    """Why an answer is not the expected one: as a code, as a sentence, and in the server's own words."""
+    """Why an answer is not the expected one."""
 
-    reason: str = ""
-    why: str = ""
-    said: str = ""
+    code: str
+    """The short reason for the history, such as `status:503`."""
+    why: str
+    """A sentence for the user."""
+    servers_words: str = ""
+    """The error in the answer's body, without secrets."""
 
 
 def _escape_for_url(value: str) -> str:

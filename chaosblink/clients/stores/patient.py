@@ -10,8 +10,9 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
-from chaosblink.clients.connections import Attempt, Path, Pool, Refused
-from chaosblink.clients.prober import RECONNECT_AFTER_S
+from chaosblink.clients.connections import Attempt, Path, Refused
+from chaosblink.clients.patient_prober import RECONNECT_AFTER_S
+from chaosblink.clients.pool import Pool
 from chaosblink.history import Outcome
 
 NO_DEADLINE_S = 3600.0
@@ -44,12 +45,14 @@ class PatientWriter:
 class DirectWriters(Path):
     """A pool of patient writers that bypass any proxy. Each stays with the leader that it found until a write fails."""
 
-    def __init__(self, writer_at_leader: Callable[[], Awaitable[Path]], connections: int, judge: Path) -> None:
-        """`judge` is a writer of the same store that never writes. It only classifies the errors of the others."""
+    def __init__(
+        self, writer_at_leader: Callable[[], Awaitable[Path]], connections: int, error_classifier: Path
+    ) -> None:
+        """`error_classifier` is a writer of the same store that never writes. Only its `verdict` is used."""
         self._writer_at_leader = writer_at_leader
-        self._judge = judge
-        self.op = judge.op
-        self._pool = Pool(self._connect, limit=connections, apart_s=RECONNECT_AFTER_S, full=True)
+        self._error_classifier = error_classifier
+        self.op = error_classifier.op
+        self._pool = Pool(self._connect, limit=connections, backoff_s=RECONNECT_AFTER_S, use_all=True)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write, and search for the leader again after any error."""
@@ -65,10 +68,10 @@ class DirectWriters(Path):
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         if isinstance(error, Refused):
             return "fail", str(error)
-        return self._judge.verdict(error, attempt)
+        return self._error_classifier.verdict(error, attempt)
 
     async def close(self) -> None:
-        for writer in (self._judge, *self._pool.take_all_idle()):
+        for writer in (self._error_classifier, *self._pool.take_all_idle()):
             await _close(writer)
 
     async def _connect(self) -> Path:

@@ -1,14 +1,8 @@
 """The base class that a product implements so that its data can be tested, like Jepsen's `client` and `db`.
 
 During a round (one execution of a fault), a store's writers each add unique ids. Afterwards, the ids are read back from
-every server and compared with the history. Terms:
-
-- A path is one kind of client of a store: `persistent` keeps its connections, and `fresh` opens one for each write.
-- A patient path has no deadline, so it can receive a late acknowledgement from a deposed leader.
-- A stock client is a usual client library with its default settings, which writes beside our own writers.
-- A set is a shard with its own leader. Each set is a store of its own.
-- The service is the address that applications use, often a proxy.
-- The entry is the product's section in the platform file, in which users describe their servers.
+every server and compared with the history. A *path* is one kind of writer: `NAME/persistent` keeps its connections, and
+`NAME/fresh` opens one for each write. The *service* is the address that applications use, often a proxy.
 """
 
 from __future__ import annotations
@@ -98,7 +92,13 @@ class Reader:
 class Store(Reader):
     """One store in one round. Every method may raise its client library's errors.
 
-    A subclass needs `server`, `writer`, `ids` and `clean`.
+    A subclass needs `server`, `writer`, `ids` and `clean`. The engine calls a store in these stages, which run in
+    several processes and so with several objects:
+
+    1. Before the first fault: `concerns`, and then `check`.
+    2. During a round: `writer`, `patient_writer` and `stock_client`, all within `guarding`.
+    3. After recovery: `position` on the leader, `wait` and `ids` on each server, and `removed_by_policy`.
+    4. At the end: `clean`.
     """
 
     server: ClassVar[type[Server]]
@@ -107,15 +107,15 @@ class Store(Reader):
     names_servers: ClassVar[bool] = False
     """Whether a writer always learns which leader acknowledged a write, so that two leaders would show."""
     may_lose: ClassVar[bool] = False
-    """Whether it acknowledges writes that only one server has. Only `may_lose` in its entry accepts their loss."""
+    """Whether it acknowledges writes that only one server has. The user must still accept their loss."""
     options: ClassVar[dict[str, str]] = {}
-    """Its own keys in a platform file's entry, with their defaults."""
+    """Its own keys in the user's platform file, with their defaults."""
     place_keys: ClassVar[tuple[str, ...]] = ()
-    """The keys of its entry that decide where on the servers the data is, such as the name of a database."""
+    """The keys in that file that decide where on the servers the data is, such as the name of a database."""
     libraries: ClassVar[tuple[str, ...]] = ()
     """The packages of its client libraries. A run records their versions, because it measures their retries too."""
     stock_clients: ClassVar[tuple[str, ...]] = ()
-    """The names of the client libraries that write beside the probers, with their usual settings."""
+    """The client libraries that write beside our own writers, with their default settings, as applications would."""
     finds_stock_writes: ClassVar[bool] = False
     """Whether each of them stores a `stock_id` under `run`, where `ids` finds it."""
     standby_reads = True
@@ -125,15 +125,16 @@ class Store(Reader):
     """The reasons that its writers record while they are locked out."""
 
     def __init__(self, spec: Spec, store: str) -> None:
-        """`store` is its name in the history: the server's name, followed by the set's number if it has sets."""
-        self.spec, self.name = spec, store
+        """`store` is its name in the history: the server's name, with a number if it is one of several shards."""
+        self.spec = spec
+        self.name = store
 
     @classmethod
     def lacks(cls) -> str:
         """Return what the class still needs to be a store; empty if it is complete."""
-        inherited = [name for name in REQUIRED_METHODS if getattr(cls, name) is getattr(Store, name)]
-        if inherited:
-            return "add " + " and ".join(f"the method `{name}`" for name in inherited)
+        unimplemented = [name for name in REQUIRED_METHODS if getattr(cls, name) is getattr(Store, name)]
+        if unimplemented:
+            return "add " + " and ".join(f"the method `{name}`" for name in unimplemented)
         missing_paths = [f"the path `{name}`" for name in REQUIRED_PATHS if name not in cls.server.intervals]
         if missing_paths:
             return f"add {' and '.join(missing_paths)} to its server's `intervals`"
@@ -144,7 +145,7 @@ class Store(Reader):
 
     @property
     def servers(self) -> list[Instance]:
-        """Its servers, at their current addresses. Set N consists of those with the ordinal N - 1."""
+        """Its servers, at their current addresses. Shard N consists of those with the ordinal N - 1."""
         of_component = self.spec.instances_of(self.server.name)
         return [one for one in of_component if self.name in (one.component, f"{one.component}-{one.ordinal + 1}")]
 
@@ -167,15 +168,18 @@ class Store(Reader):
         raise NotImplementedError
 
     def patient_paths(self) -> list[str]:
-        """Return the names of its paths without a deadline: through the service, and directly at the leader."""
+        """Return the names of its patient paths: one through the service, and one directly at the leader.
+
+        A patient writer has no deadline, so it can receive a late acknowledgement from a deposed leader.
+        """
         return [f"{self.name}/{PATIENT_VIA_EDGE}", f"{self.name}/{PATIENT_DIRECT}"]
 
     def patient_writer(self, path: PathSpec) -> Path:
         """Return the client of such a path. By default, it is made of ordinary writers."""
         if client_kind_of(path.path) == PATIENT_DIRECT:
             connect = partial(_writer_at_leader, self, replace(path, connections=1))
-            return DirectWriters(connect, path.connections, judge=_without_deadline(self, path))
-        return _without_deadline(self, path)
+            return DirectWriters(connect, path.connections, error_classifier=_patient_writer(self, path))
+        return _patient_writer(self, path)
 
     def stock_client(self, name: str) -> Write:
         """Return a write through one of the `stock_clients`. `clean` must remove its data."""
@@ -217,7 +221,7 @@ class Store(Reader):
         self.ids(leader)
         self.clean(leader)  # first, so that nothing is written that cannot be removed
         try:
-            asyncio.run(asyncio.wait_for(self._write_one(), WRITE_WITHIN_S))
+            asyncio.run(asyncio.wait_for(self._write_check_id(), WRITE_WITHIN_S))
             if CHECK_ID not in self.ids(leader):
                 with suppress(Exception):  # the id went to some other server, so try to remove it through the service
                     self.clean(replace(leader, name="service", address=self.service.address, port=self.service.port))
@@ -227,7 +231,7 @@ class Store(Reader):
         finally:
             self.clean(leader)
 
-    async def _write_one(self) -> None:
+    async def _write_check_id(self) -> None:
         writer = self.writer(PathSpec(f"{self.name}/persistent", interval_ms=0, deadline_ms=1000 * WRITE_WITHIN_S))
         now = time.monotonic_ns()
         await writer.open()
@@ -257,7 +261,7 @@ class Store(Reader):
         return None
 
 
-def _without_deadline(store: Store, path: PathSpec) -> Path:
+def _patient_writer(store: Store, path: PathSpec) -> Path:
     """Return a patient writer that is made of the store's `persistent` one."""
     persistent = replace(path, path=f"{store.name}/persistent", deadline_ms=1000 * NO_DEADLINE_S)
     return PatientWriter(store.writer(persistent))
@@ -270,11 +274,11 @@ async def _writer_at_leader(store: Store, path: PathSpec) -> Path:
     for server in store.servers:
         answer = await asyncio.to_thread(asking.ask_for_role, store.server, server, credentials, LEADER_WITHIN_S)
         if answer.role == writing_role:
-            return _without_deadline(_with_only(store, server), path)
+            return _patient_writer(_store_restricted_to(store, server), path)
     raise Refused("no-leader")
 
 
-def _with_only(store: Store, leader: Instance) -> Store:
+def _store_restricted_to(store: Store, leader: Instance) -> Store:
     """Return the store as if the leader were its service and its only server."""
     other_components = [server for server in store.spec.instances if server.component != leader.component]
     service_at_leader = replace(store.service, address=leader.address, port=leader.port)

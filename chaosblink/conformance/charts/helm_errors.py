@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterable
 
 from chaosblink.system.helm import error_line
-from chaosblink.system.redaction import REDACTION_MARK
+from chaosblink.system.secret_patterns import REDACTION_MARK
 
 TEMPLATE = re.compile(r"([\w./@+-]+/templates/[\w./@+-]+\.\w+)(:\d+)?")
 """The path of a template, and its optional line number."""

@@ -36,7 +36,7 @@ from chaosblink.conformance.charts.rules import (
     product_modules,
 )
 from chaosblink.conformance.charts.value_places import SET_OPTION, ValuePlaces
-from chaosblink.conformance.live import rules_of
+from chaosblink.conformance.rule_catalog import rules_of
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.redaction import without_secrets

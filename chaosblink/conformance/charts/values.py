@@ -27,7 +27,7 @@ from chaosblink.conformance.charts.similar_keys import KeysByName, likeness, up_
 from chaosblink.conformance.charts.start_rules import intended_service
 from chaosblink.conformance.charts.value_places import ValuePlaces
 from chaosblink.recording.chart_results import DO_VALUES_MATTER
-from chaosblink.system.redaction import SECRET_VARIABLE_PATTERN
+from chaosblink.system.secret_patterns import SECRET_VARIABLE_PATTERN
 
 _AMOUNT = re.compile(
     r"(?i).*=(true|false|\d{1,4}(m|[KMGT]i))|.*(count|replicas|instances|quorum|cpu|available)=\d{1,3}"

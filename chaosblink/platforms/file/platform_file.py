@@ -42,6 +42,7 @@ from chaosblink.platforms.file.file_schema import (
 )
 from chaosblink.platforms.file.place_keys import CLUSTER, FAILOVER_WITHIN, KUBERNETES_NAME, LOG, UNLISTED, place_of
 from chaosblink.system import redaction, scalars, schemas, yaml_files
+from chaosblink.system.misplaced_secrets import without_suspicious_quotes
 from chaosblink.system.text_files import FileError
 
 __all__ = [
@@ -99,9 +100,7 @@ def read(path: Path, only_read: bool = False) -> Parts:
         return check_content(expanded, url_sources, path, only_read)
     except FileError as error:
         mistake = str(error).removeprefix(f"{path}: ")
-        raise FileError(
-            f"{path}: {redaction.without_suspicious_quotes(mistake, content)}"
-        ) from None  # it may quote a secret
+        raise FileError(f"{path}: {without_suspicious_quotes(mistake, content)}") from None  # it may quote a secret
 
 
 def check_content(content: dict[str, Any], url_sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:

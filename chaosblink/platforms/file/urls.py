@@ -19,11 +19,12 @@ from chaosblink.components.entry import Entry, EntryValues, Url
 from chaosblink.instances import MANAGED_ENDPOINT, PlatformError, authority
 from chaosblink.platforms.file.place_keys import ADDRESS
 from chaosblink.system.environment import CALLERS_ENVIRONMENT
-from chaosblink.system.redaction import REDACTION_MARK, looks_harmless
+from chaosblink.system.misplaced_secrets import looks_harmless
+from chaosblink.system.secret_patterns import REDACTION_MARK
 
 FROM_URL = "from_url"
 """The key under which an entry that was read names its URL's source. The password is read from there when needed."""
-_URL_SOURCE = re.compile(r"(env|file):(?!\d+(,|\Z))[^\x00-\x1f]+")
+URL_SOURCE = re.compile(r"(env|file):(?!\d+(,|\Z))[^\x00-\x1f]+")
 """Says where a URL is: `env:VARIABLE` or `file:PATH`. A host may be called `env` too, but then a port follows."""
 URL = re.compile(
     r"(?:jdbc:)?(?P<scheme>\w+)(?:\+(?P<driver>\w+))?://(?:(?P<account>[^/?]*)@)?"
@@ -55,7 +56,7 @@ def read_source(source: str, directory: str | Path) -> str:
 
 def is_url(written: Any) -> bool:
     """Return whether a key's value is a URL, or says where one is."""
-    return isinstance(written, str) and bool("://" in written or _URL_SOURCE.fullmatch(written))
+    return isinstance(written, str) and bool("://" in written or URL_SOURCE.fullmatch(written))
 
 
 def expand_url(product: type[Entry], entry: dict[str, Any], key: str, directory: Path) -> dict[str, Any]:
@@ -68,7 +69,7 @@ def expand_url(product: type[Entry], entry: dict[str, Any], key: str, directory:
     url = read_url(product, written, directory)
     from_url = product.from_url(url)
     has_password = bool(from_url.pop("password", ""))
-    is_in_platform_file = not _URL_SOURCE.fullmatch(written)
+    is_in_platform_file = not URL_SOURCE.fullmatch(written)
     if has_password and is_in_platform_file:
         raise ValueError("a URL with a password belongs in a variable or a file; write env:VARIABLE or file:PATH")
     hosts = ",".join(authority(host, port) for host, port in url.hosts)
@@ -102,7 +103,7 @@ def read_url(product: type[Entry], written: str, directory: str | Path) -> Url:
     """Parse a URL, or the one of this product in a variable or a file; ValueError tells the user what to do."""
     if not product.schemes:
         raise ValueError("it takes no URL; write HOST:PORT")
-    text = read_source(written, directory) if _URL_SOURCE.fullmatch(written) else written
+    text = read_source(written, directory) if URL_SOURCE.fullmatch(written) else written
     if not (match := URL.fullmatch(_only_url(product, text))):
         raise ValueError(MALFORMED)
     if (match["driver"] or "").lower() in ("ssl", "tls"):

@@ -39,7 +39,7 @@ from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
 from chaosblink.platforms.hosts.server import HostedServer, Location
 from chaosblink.platforms.hosts.shared_cache import SharedCache
 from chaosblink.system.environment import PLATFORM_FILE_VARIABLE, drop_network_variables
-from chaosblink.system.redaction import MIN_SECRET_LENGTH, SECRET_VARIABLE_PATTERN
+from chaosblink.system.secret_patterns import MIN_SECRET_LENGTH, SECRET_VARIABLE_PATTERN
 from chaosblink.system.state import state_root, why_unwritable, write_private
 
 SERVER_CLASSES: dict[str, type[HostedServer]] = {

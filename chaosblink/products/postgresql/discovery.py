@@ -23,16 +23,13 @@ from psycopg.conninfo import conninfo_to_dict
 
 from chaosblink.components import dns_cache
 from chaosblink.components.entry import Url
-from chaosblink.discovery.members import (
-    Cluster,
-    Member,
-    ask_hosts_in_turn,
-    first_set_variable,
+from chaosblink.discovery.asking_hosts import ask_hosts_in_turn, first_set_variable, web_client
+from chaosblink.discovery.member_addresses import (
     is_a_members_own_address,
     program_answers_locally,
-    web_client,
     with_reachable_hosts,
 )
+from chaosblink.discovery.members import Cluster, Member
 from chaosblink.instances import Instance, PlatformError, authority, one_line
 from chaosblink.products.postgresql.budget import LOGIN_REFUSED
 from chaosblink.products.postgresql.description import PATRONI, PostgresqlEntry

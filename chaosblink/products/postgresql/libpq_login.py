@@ -17,7 +17,8 @@ import psycopg
 
 from chaosblink.components.entry import CA_CERT_KEY, Url
 from chaosblink.components.tls import SYSTEM_CA_BUNDLES
-from chaosblink.discovery.members import Cluster, Member, server_list_for_file
+from chaosblink.discovery.member_addresses import server_list_for_file
+from chaosblink.discovery.members import Cluster, Member
 from chaosblink.instances import PlatformError
 from chaosblink.products.postgresql import callers_settings, libpq
 from chaosblink.products.postgresql.description import PostgresqlEntry

@@ -13,7 +13,7 @@ import psycopg
 from psycopg.rows import dict_row
 
 from chaosblink.components.rules import NotChecked, Servers
-from chaosblink.discovery.members import is_own_address
+from chaosblink.discovery.member_addresses import is_own_address
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.server import Postgresql

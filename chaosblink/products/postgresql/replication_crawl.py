@@ -16,11 +16,8 @@ import psycopg
 
 from chaosblink.components import own_machine
 from chaosblink.components.entry import Url
-from chaosblink.discovery.members import (
-    Member,
-    program_answers_locally,
-    reachable_host,
-)
+from chaosblink.discovery.member_addresses import program_answers_locally, reachable_host
+from chaosblink.discovery.members import Member
 from chaosblink.instances import PlatformError, one_line
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.description import PATRONI

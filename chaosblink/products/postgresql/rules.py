@@ -1,9 +1,10 @@
 """PostgreSQL's conformance rules about lost data, and about servers that differ (docs/reference/rules.md).
 
 A rule only reads. It yields a text or a `Finding` (a reason and a fix) for something wrong. `Present` notes something
-that must survive a fault, and `servers.had` holds those notes after one. `servers.each(reader)` calls a reader for
-every server, and returns the results by name; `compared` does so if there are at least two. An *endpoint* is a managed
-database, of which we reach only the primary. The rules for the steps of a failover are in `failover/rules.py`.
+that must survive a fault, and `servers.present_before_fault` holds those notes after one. `servers.each(reader)` calls
+a reader for every server, and returns the results by name; `compared` does so if there are at least two. An *endpoint*
+is a managed database, of which we reach only the primary. The rules for the steps of a failover are in
+`failover/rules.py`.
 """
 
 from __future__ import annotations
@@ -268,7 +269,11 @@ def archiving(servers: Servers) -> Found:
     states = servers.each(read_state)
     modes = {name: _archive_mode(state.settings) for name, state in states.items()}
     if modes[servers.leader.name] == "off" and "on" not in modes.values():  # with `always`, a standby may do it alone
-        if primary.settings["archive_mode"] != "off" and _discards_wal(primary.settings) and not servers.had:
+        if (
+            primary.settings["archive_mode"] != "off"
+            and _discards_wal(primary.settings)
+            and not servers.present_before_fault
+        ):
             how = "set up an archive, or turn this rule off"
             raise NotChecked("there is no archive, because archive_command discards the WAL", how)
         raise NotApplicable

@@ -30,7 +30,7 @@ from chaosblink.clients.spec import Spec
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql.libpq import QUERY_REFUSALS, Connection, connect_async
 from chaosblink.products.postgresql.route import PostgresqlRoute
-from chaosblink.system.child_process import raise_priority
+from chaosblink.system.own_process import raise_priority
 
 WAITING_LIMIT = 45
 """The most writes of ours that may wait on one server. Our clients have at most 36 under way at a time."""

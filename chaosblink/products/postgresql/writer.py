@@ -23,8 +23,9 @@ from typing import Any
 import psycopg
 
 from chaosblink.clients import budget, quotes
-from chaosblink.clients.connections import Attempt, Pool, Refused, judge, rotate_addresses
-from chaosblink.clients.prober import RECONNECT_AFTER_S
+from chaosblink.clients.connections import Attempt, Refused, judge, rotate_addresses
+from chaosblink.clients.patient_prober import RECONNECT_AFTER_S
+from chaosblink.clients.pool import Pool
 from chaosblink.clients.search import HostSearch
 from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
 from chaosblink.components import dns_cache
@@ -291,7 +292,7 @@ class PatientPostgresql(PostgresqlPath):
 
     def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         super().__init__(spec, path, sweeper)
-        self._pool = Pool(self._connect, path.connections, RECONNECT_AFTER_S, full=True)
+        self._pool = Pool(self._connect, path.connections, RECONNECT_AFTER_S, use_all=True)
         self._bypasses_service = client_kind_of(path.path) == PATIENT_DIRECT
         # Without keepalives and TCP timeouts, a write waits for as long as a server is frozen or cut off.
         self._options = {name: value for name, value in self._options.items() if not name.startswith(("keep", "tcp"))}

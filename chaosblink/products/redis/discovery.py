@@ -20,15 +20,9 @@ from redis.retry import Retry
 
 from chaosblink.components.entry import CA_CERT_KEY, TLS_KEY, EntryValues, Url
 from chaosblink.components.server import REPLY_TIMEOUT_S, Server
-from chaosblink.discovery.members import (
-    Cluster,
-    Member,
-    ask_hosts_in_turn,
-    first_set_variable,
-    program_answers_locally,
-    server_list_for_file,
-    with_reachable_hosts,
-)
+from chaosblink.discovery.asking_hosts import ask_hosts_in_turn, first_set_variable
+from chaosblink.discovery.member_addresses import program_answers_locally, server_list_for_file, with_reachable_hosts
+from chaosblink.discovery.members import Cluster, Member
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.redis import certificates
 from chaosblink.products.redis.description import TLS_FILE_OPTIONS, RedisEntry

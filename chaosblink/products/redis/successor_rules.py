@@ -25,7 +25,7 @@ from chaosblink.components.rules import (
     Successor,
     rule,
 )
-from chaosblink.discovery.members import clients_are_pinned_to
+from chaosblink.discovery.member_addresses import clients_are_pinned_to
 from chaosblink.instances import authority
 from chaosblink.products.redis import fixes
 from chaosblink.products.redis.failover import Failover, address_of, is_reached

@@ -20,7 +20,8 @@ from redis.asyncio import Connection
 from redis.exceptions import RedisError, ResponseError
 
 from chaosblink.clients import quotes
-from chaosblink.clients.connections import Attempt, Path, Pool, Refused, judge, rotate_addresses
+from chaosblink.clients.connections import Attempt, Path, Refused, judge, rotate_addresses
+from chaosblink.clients.pool import Pool
 from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
 from chaosblink.components import dns_cache
 from chaosblink.history import PATIENT_DIRECT, PATIENT_PLAIN, Outcome, client_kind_of
@@ -283,7 +284,7 @@ class PatientRedis(RedisPath):
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         super().__init__(spec, path)
-        self._pool = Pool(self._connect, path.connections, full=True)
+        self._pool = Pool(self._connect, path.connections, use_all=True)
         self._waits_for_replica = (
             self._route.wait if self._route.managed else client_kind_of(path.path) != PATIENT_PLAIN
         )

@@ -18,17 +18,15 @@ from urllib.parse import urlsplit
 import httpx
 
 from chaosblink.components.entry import CA_CERT_KEY, TLS_KEY, Url
-from chaosblink.discovery.members import (
-    Cluster,
-    Member,
-    ask_hosts_in_turn,
+from chaosblink.discovery.asking_hosts import ask_hosts_in_turn, web_client
+from chaosblink.discovery.member_addresses import (
     is_a_members_own_address,
     program_answers_locally,
     reachable_host,
     server_list_for_file,
-    web_client,
     with_reachable_hosts,
 )
+from chaosblink.discovery.members import Cluster, Member
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms.file.urls import read_source
 from chaosblink.products.vault.api import ADMIN_TOKEN, HA_STATUS_PATH, RAFT_PATH

@@ -32,7 +32,7 @@ from chaosblink.components.rules import (
     Unexamined,
     rule,
 )
-from chaosblink.discovery.members import clients_are_pinned_to
+from chaosblink.discovery.member_addresses import clients_are_pinned_to
 from chaosblink.instances import authority
 from chaosblink.platforms.file.place_keys import AFTER_START
 from chaosblink.products.vault import readings, understood

@@ -16,9 +16,10 @@ from typing import Any
 import aiohttp
 
 from chaosblink.clients import quotes
-from chaosblink.clients.connections import Attempt, Pool, Refused, judge
+from chaosblink.clients.connections import Attempt, Refused, judge
 from chaosblink.clients.https import context_trusting, session
-from chaosblink.clients.prober import RECONNECT_AFTER_S
+from chaosblink.clients.patient_prober import RECONNECT_AFTER_S
+from chaosblink.clients.pool import Pool
 from chaosblink.clients.search import HostSearch
 from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
 from chaosblink.components import dns_cache
@@ -164,7 +165,7 @@ class DirectVault(VaultPath):
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         super().__init__(spec, path)
-        self._pool = Pool(self._find_leader, path.connections, RECONNECT_AFTER_S, full=True)
+        self._pool = Pool(self._find_leader, path.connections, RECONNECT_AFTER_S, use_all=True)
 
     async def operate(self, attempt: Attempt) -> None:
         """Write the attempt's id as a new secret, and search for the leader again after any error."""

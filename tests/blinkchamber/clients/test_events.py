@@ -15,7 +15,8 @@ import pytest
 from blinkchamber.clients.event_reads import read_written_and_delivered
 from blinkchamber.clients.routes import EventsRoute
 from chaosblink.clients.paths import make_client
-from chaosblink.clients.prober import Prober, Recorder
+from chaosblink.clients.prober import Prober
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import EventRead, Operation, read_operations
 from chaosblink.products.identity.route import LoginRoute

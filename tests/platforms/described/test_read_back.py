@@ -132,7 +132,7 @@ def test_check_tries_the_read_back_and_shows_no_secret(tmp_path, shop):
 def test_headers_go_only_to_their_own_server_and_into_no_record(tmp_path):
     text = GUIDE.replace("env:SHOP_TOKEN", TOKEN)
     spec, path = client_of(tmp_path, text.replace("web.shop/orders/", "other.shop/orders/"))
-    assert HttpPath(spec, path)._prepared("read_back", {}).headers == {}
+    assert HttpPath(spec, path)._requests.prepare("read_back", session={}, assigned_values={}).headers == {}
     content = platform_file.read(tmp_path / "shop.yaml").content
     assert TOKEN not in spec.write(tmp_path / "spec.json").read_text() + str(path_keys.without_header_values(content))
 

@@ -13,7 +13,8 @@ import redis
 from prometheus_client.parser import text_string_to_metric_families
 
 from chaosblink.cli import conformance_reading
-from chaosblink.discovery.members import Member, reachable_host, server_list_for_file
+from chaosblink.discovery.member_addresses import reachable_host, server_list_for_file
+from chaosblink.discovery.members import Member
 from chaosblink.system.environment import CALLERS_ENVIRONMENT
 from chaosblink.waiting import until
 from tests.support.claims import free_port

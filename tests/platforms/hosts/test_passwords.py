@@ -21,7 +21,8 @@ from chaosblink.clients.spec import Spec
 from chaosblink.components import own_machine, passwords
 from chaosblink.components.entry import CA_CERT_KEY, CERTIFIED_NAMES
 from chaosblink.components.rules import NotChecked
-from chaosblink.discovery.members import Member, reachable_host
+from chaosblink.discovery.member_addresses import reachable_host
+from chaosblink.discovery.members import Member
 from chaosblink.instances import Service
 from chaosblink.platforms.file import platform_file
 from chaosblink.products.postgresql import apis

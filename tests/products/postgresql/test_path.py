@@ -14,7 +14,8 @@ import psycopg
 import pytest
 
 from chaosblink.clients.paths import make_client
-from chaosblink.clients.prober import HELD_BACK, Prober, Recorder
+from chaosblink.clients.prober import HELD_BACK, Prober
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations, read_transfers
 from chaosblink.judgement.checkers.register import find_contradiction

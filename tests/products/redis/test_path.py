@@ -18,7 +18,8 @@ import uvloop
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.clients.paths import make_client
-from chaosblink.clients.prober import Prober, Recorder
+from chaosblink.clients.prober import Prober
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations
 from chaosblink.judgement.checkers.client_outage import outage_of

@@ -7,7 +7,8 @@ import time
 from pathlib import Path
 
 from chaosblink.clients.paths import make_client
-from chaosblink.clients.prober import PatientProber, Recorder
+from chaosblink.clients.patient_prober import PatientProber
+from chaosblink.clients.recorder import Recorder
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import read_operations
 from chaosblink.recording.files import PATIENT_WRITES

@@ -30,7 +30,7 @@ from chaosblink.components.rules import (
     Unexamined,
     rule,
 )
-from chaosblink.discovery.members import clients_are_pinned_to, is_own_address
+from chaosblink.discovery.member_addresses import clients_are_pinned_to, is_own_address
 from chaosblink.products.postgresql import pgbouncer
 from chaosblink.products.postgresql.description import SYNC_STANDBY_NAMES
 from chaosblink.products.postgresql.failover.patroni import Patroni
@@ -76,7 +76,7 @@ def manager(servers: Servers) -> Found:
     failover_manager = manager_of(servers)
     if failover_manager.is_recognized:
         yield Present(failover_manager.name)
-    elif servers.had:  # the engine reports that the manager from before the fault is gone
+    elif servers.present_before_fault:  # the engine reports that the manager from before the fault is gone
         return
     yield from failover_manager.check_watching()
 
@@ -101,7 +101,7 @@ def members(servers: Servers) -> Found:
     if servers.is_endpoint or not servers.parts:
         raise NotApplicable
     yield Present("the list of servers")
-    if servers.had:  # the maintenance that we have just watched may have added a standby
+    if servers.present_before_fault:  # the maintenance that we have just watched may have added a standby
         return
     if not servers.leaders:
         raise NotApplicable
@@ -269,7 +269,9 @@ def _why_not_at_primary(servers: Servers) -> Found:
             yield f"the service does not answer ({reached['error']})"
         elif reached["standby"]:
             yield "the service leads to a standby"
-        elif reached["identity"] != servers.answers[leader].identity and not servers.had:  # a migration may move it
+        elif (
+            reached["identity"] != servers.answers[leader].identity and not servers.present_before_fault
+        ):  # a migration may move it
             yield f"the service leads to another primary than {leader.name}"
 
 

@@ -32,7 +32,7 @@ from chaosblink.components import tls
 from chaosblink.history import Outcome, read_operations
 from chaosblink.instances import Instance
 from chaosblink.recording.files import HISTORY
-from chaosblink.system.child_process import raise_priority
+from chaosblink.system.own_process import raise_priority
 from chaosblink.waiting import Timeout, until
 
 USER_COUNT = 8

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.platforms import Target
-from chaosblink.system.redaction import encoded_forms
+from chaosblink.system.secret_encodings import encoded_forms
 
 ANY_SECRET = "redis-password"
 """A secret that every platform has; its folder contains all the others."""

@@ -27,7 +27,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import PORT
 from chaosblink.platforms.kubernetes.api import Api, api_for_context
 from chaosblink.platforms.kubernetes.changes import reserved_and_other_nodes
-from chaosblink.system import child_process
+from chaosblink.system.own_process import watch_for_stop
 from chaosblink.system.state import write_private
 
 
@@ -67,7 +67,7 @@ async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
     is_authorised = RunsToken(api).is_valid_token
     app = application(HostVerbs(nodes, admit, arm), guardian, is_authorised)
     stop = asyncio.Event()
-    parent_watch = asyncio.create_task(child_process.watch_for_stop(stop))
+    parent_watch = asyncio.create_task(watch_for_stop(stop))
     try:
         await serve(app, guardian, tls, nodes.engine.gateway(), PORT, stop)
     finally:

@@ -11,6 +11,8 @@ from blinkchamber.own_chart import vault
 from chaosblink import components
 from chaosblink.discovery import pods as inventory
 from chaosblink.discovery.labels import labels_of
+from chaosblink.discovery.pod_choice import with_reasons_to_omit
+from chaosblink.discovery.pod_entry import proposed_entry
 from chaosblink.discovery.pod_group import PodGroup
 from chaosblink.platforms.file.label_selectors import selects
 from chaosblink.platforms.file.platform_file import NON_SERVER_KEYS
@@ -48,7 +50,7 @@ class EntryGuesser:
         guesses: Json = {}
         left_out: dict[str, str] = {}
         # If a product has several groups of pods, prefer one without a reason to omit it.
-        candidates = sorted(inventory.with_reasons_to_omit(discovered), key=lambda candidate: bool(candidate[1]))
+        candidates = sorted(with_reasons_to_omit(discovered), key=lambda candidate: bool(candidate[1]))
         for group, why_omitted in candidates:
             if group.kind in guesses:
                 continue
@@ -81,9 +83,11 @@ class EntryGuesser:
 
 def _proposed_entry(group: PodGroup) -> Json:
     """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
-    entry = inventory.proposed_entry(group)
+    entry = proposed_entry(group)
     secret = f"chaosblink-{group.kind}"
-    is_needless = not components.entry_class(group.kind).needs_account and secret not in (group.around.secrets or ())
+    is_needless = not components.entry_class(group.kind).needs_account and secret not in (
+        group.in_namespace.secrets or ()
+    )
     return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", secret))}
 
 

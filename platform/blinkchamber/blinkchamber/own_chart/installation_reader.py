@@ -18,7 +18,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json
 from chaosblink.platforms.kubernetes.listing import is_pod_ready, why_not_ready
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.system.redaction import MIN_SECRET_LENGTH
+from chaosblink.system.secret_patterns import MIN_SECRET_LENGTH
 from chaosblink.system.state import write_private
 
 SYSTEM_NAMESPACES = ("kube-system", "local-path-storage", names.NAMESPACE)
