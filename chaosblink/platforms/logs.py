@@ -64,7 +64,7 @@ def sanitize(log: str, secrets: Iterable[str]) -> str:
     if len(log) > MAX_KEPT_CHARS:
         head = log[: MAX_KEPT_CHARS // 2].rpartition("\n")[0]
         tail = log[-MAX_KEPT_CHARS // 2 :].partition("\n")[2]
-        tail = tail.rpartition("\n")[0]  # READ may have cut the last line
+        tail = tail.rpartition("\n")[0]  # MAX_FETCHED_BYTES may have cut the last line
         log = f"{head}\n[chaosblink: this log is too long, so parts are left out]\n{tail}"
     if not log.strip():
         return ""

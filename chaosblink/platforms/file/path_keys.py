@@ -60,7 +60,7 @@ Paths = dict[str, Request]
 def schema(key_schemas: dict[str, Schema]) -> Schema:
     """Return the schema of one path; `key_schemas` are the schemas of the file's keys by name."""
     request = {key: key_schemas[key] for key in ("url", "method", "status", "contains")}
-    request[HEADERS] = {}  # unchecked, because the schema's messages would show their values; see `mistakes`
+    request[HEADERS] = {}  # unchecked, because the schema's messages would show their values; see path_mistakes
     request["body"] = key_schemas["body"] | {
         "maxLength": 20_000,
         "description": "a text or JSON of up to 20,000 characters",

@@ -104,12 +104,11 @@ class NetworkCut:
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
         chains = {self._hook(direction): list(self._nft_rules(direction)) for direction in self.directions}
+        nft_table = _nft_table(self.token, chains, priority=_BEFORE_CONNTRACK)
         return {
-            "nft_rules": "\n".join(
-                [_nft_table(self.token, chains, priority=_BEFORE_CONNTRACK), *self._arp_blocking_table()]
-            ),
-            "iptables_rules": "\n".join(self._iptables_rules(4)),
-            "ip6tables_rules": "\n".join(self._iptables_rules(6)),
+            "nft_rules": "\n".join([nft_table, *self._arp_blocking_table()]),
+            "iptables_rules": "\n".join(self._iptables_rules(version=4)),
+            "ip6tables_rules": "\n".join(self._iptables_rules(version=6)),
         }
 
     @property
@@ -129,11 +128,10 @@ class NetworkCut:
         return [*for_machine, *self.for_proxies, *for_clients]
 
     def _nft_rules(self, direction: Direction) -> Iterator[str]:
+        """Yield one chain's rules: first those that accept packets, and then the one that drops or delays the rest."""
         if self._is_machine:
-            yield from (
-                f'{_device_keyword(direction)} "{_checked_device_name(one)}" accept'
-                for one in ("lo", *self.inner_devices)
-            )
+            for device in ("lo", *self.inner_devices):
+                yield f'{_device_keyword(direction)} "{_checked_device_name(device)}" accept'
             yield "icmp type destination-unreachable icmp code frag-needed accept"
             # A tunnel's large packets arrive in fragments. Only the first has ports, and it decides for all.
             yield from ("ip frag-off & 0x1fff != 0 accept", "frag frag-off != 0 accept")
@@ -159,6 +157,7 @@ class NetworkCut:
         yield "}"
 
     def _iptables_rules(self, version: int) -> Iterator[str]:
+        """Yield the input of `iptables-restore` for one IP version, with the same effect as the nft rules."""
         yield "*mangle" if self._is_machine else "*filter"
         for direction in self.directions:
             chain = f"chaosblink-{self.token}-{direction.hook.upper()}"
@@ -173,10 +172,9 @@ class NetworkCut:
     def _iptables_exceptions(self, direction: Direction, version: int) -> Iterator[str]:
         """Yield the iptables options of the packets that pass, for IP version 4 or 6."""
         if self._is_machine:
-            yield from (
-                f"-{'i' if direction is INBOUND else 'o'} {_checked_device_name(device)}"
-                for device in ("lo", *self.inner_devices)
-            )
+            device_option = "-i" if direction is INBOUND else "-o"
+            for device in ("lo", *self.inner_devices):
+                yield f"{device_option} {_checked_device_name(device)}"
         else:
             yield "-d 127.0.0.0/8" if version == 4 else "-d ::1"
         if self.percent < 100 and direction is OUTBOUND:
@@ -184,7 +182,7 @@ class NetworkCut:
         if version == 4:
             yield from ("-p icmp --icmp-type fragmentation-needed", "--fragment")
         else:
-            yield from (f"-p ipv6-icmp --icmpv6-type {kind}" for kind in ESSENTIAL_ICMP6)
+            yield from (f"-p ipv6-icmp --icmpv6-type {icmp_type}" for icmp_type in ESSENTIAL_ICMP6)
         for each in self._all_openings():
             if not each.address or ipaddress.ip_address(each.address).version == version:
                 yield each.for_iptables(direction)

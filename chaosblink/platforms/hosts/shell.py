@@ -134,7 +134,7 @@ class Shell:
         return self._process.poll() is None
 
     def run(self, command: str, within: float = COMMAND_TIMEOUT_S) -> str:
-        """Return a command's output; Failed if it ends with an error, PlatformError if the connection is lost."""
+        """Return a command's output; CommandFailed after an error, and PlatformError if the connection is lost."""
         return self._exchange(f"{{ {command}\n}} </dev/null 2>&1; printf '\\n%s %s\\n' {self._end_marker} $?\n", within)
 
     def succeeds(self, command: str) -> bool:
@@ -171,7 +171,7 @@ class Shell:
             self.run(f"{shell_assignments(DOCKER_HOST=socket, CONTAINER_HOST=socket)}export DOCKER_HOST CONTAINER_HOST")
 
     def _exchange(self, text: str, within: float) -> str:
-        """Send text, and return the output up to the end marker; Failed if the status after that is not 0."""
+        """Send text, and return the output up to the end marker; CommandFailed if the status after that is not 0."""
         with self._lock:
             try:
                 self._send(text.encode())

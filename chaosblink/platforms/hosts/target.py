@@ -32,10 +32,10 @@ from chaosblink.platforms.file.place_keys import CONTAINERS, MACHINES, PROCESSES
 from chaosblink.platforms.file.platform_file import Part, Parts
 from chaosblink.platforms.file.server_keys import READY
 from chaosblink.platforms.file_target import SUMMARY_FILE, FileTarget
-from chaosblink.platforms.hosts import accounts, engine, logins, other_servers, reach
+from chaosblink.platforms.hosts import accounts, engine, logins, other_servers, partition_scope
 from chaosblink.platforms.hosts.endpoint import Endpoint
 from chaosblink.platforms.hosts.engine import Container
-from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
+from chaosblink.platforms.hosts.process import Machine, Process
 from chaosblink.platforms.hosts.server import HostedServer, Location
 from chaosblink.platforms.hosts.shared_cache import SharedCache
 from chaosblink.system.environment import PLATFORM_FILE_VARIABLE, drop_network_variables
@@ -64,7 +64,7 @@ class ComponentServer(NamedTuple):
 
 
 def server_of(name: str, entry: dict[str, Any]) -> HostedServer:
-    """Return a server of a completed entry; a process keeps one connection to it."""
+    """Return the server with this name and entry. A process reuses the object, and so its connection."""
     return _servers.setdefault((name, json.dumps(entry, sort_keys=True)), SERVER_CLASSES[place_of(entry)](name, entry))
 
 
@@ -189,10 +189,9 @@ class HostsTarget(FileTarget):
         servers = {}
         for component, name in written:
             server = server_of(name, self._entries[component] | {"port": self.parts[component].port_of(name)})
-            short = server.short_name
-            instance_name = (
-                short if uses_of_name[short] == 1 else f"{component.removeprefix(OTHER_SERVER_PREFIX)}-{short}"
-            )
+            instance_name = server.short_name
+            if uses_of_name[instance_name] > 1:
+                instance_name = f"{component.removeprefix(OTHER_SERVER_PREFIX)}-{instance_name}"
             servers[instance_name] = ComponentServer(component, server)
         if len(servers) < len(written):
             raise PlatformError("the platform file names one machine twice in an entry; use aliases from ssh's config")
@@ -263,7 +262,7 @@ class HostsTarget(FileTarget):
         return self._cache.get_or_find(f"cannot-{fault}", lambda: self._why_servers_refuse(fault))
 
     def cannot_hit(self, name: str, fault: str) -> str:
-        """Return why a server of the file's `servers` does not allow a fault; empty if it does, or for a product's.
+        """Return why an "other" server does not allow a fault; empty if it does, and for any server of a product.
 
         Such a server must not keep the stores from being tested, so `cannot` does not ask it.
         """
@@ -272,18 +271,19 @@ class HostsTarget(FileTarget):
             return ""
         try:
             if not (why := server.cannot(fault)) and fault == "isolate":
-                self.network(name)
+                self.network(name)  # raises if it cannot be cut off
         except PlatformError as error:
             return str(error)
         return why
 
     def why_restart_ends_partition(self) -> str:
+        """Return why a server cannot be restarted while it is cut off; empty if it can, or if none can be cut off."""
         if self.cannot("isolate") or all(self.network(name).get("cuts") == "machine" for name in self._product_servers):
             return ""
         return "a restart would end the partition, unless each server has a machine of its own"
 
     def network(self, name: str) -> dict[str, str]:
-        """Return how an instance is cut off: the variables of `HostedServer.network`, and a machine's `id`."""
+        """Return the shell variables that say how a server is cut off; PlatformError if it cannot be."""
         if name not in self._product_servers:
             all_servers = [server for _, server in self.servers.values()]
             return self._cache.get_or_find(
@@ -310,6 +310,7 @@ class HostsTarget(FileTarget):
         return self.server(instance).log(int(after))
 
     def own_secrets(self, instance: Instance) -> list[str]:
+        """Return the values of a container's variables whose names suggest a secret."""
         server = self.server(instance)
         variables = engine.environment_of(server.inspect()) if isinstance(server, Container) else {}
         return [
@@ -344,16 +345,15 @@ class HostsTarget(FileTarget):
         """Yield the names that a store's TLS certificates may carry. An address that came from DNS is not trusted."""
         yield from (host for host, _ in store.entrances)
         for instance in self.instances():
-            if (
-                not is_other_server(instance.component)
-                and components.store_served_by(instance.component) == store.component
-            ):
-                server = self.server(instance)
-                yield from instance.known_as.split(",")
-                if written := self.parts[instance.component].servers[server.name]:
-                    yield split_hosts(written)[0][0]
-                else:
-                    yield instance.address if isinstance(server, Container) else server.host.hostname()
+            if is_other_server(instance.component) or components.store_served_by(instance.component) != store.component:
+                continue
+            server = self.server(instance)
+            yield from instance.known_as.split(",")
+            if written_address := self.parts[instance.component].servers[server.name]:
+                host, _port = split_hosts(written_address)[0]
+                yield host
+            else:
+                yield instance.address if isinstance(server, Container) else server.host.hostname()
 
     def _header_secret(self, key: str, source: str) -> str:
         return accounts.read_secret_of_any_server(key, source, [server for _, server in self.servers.values()])
@@ -365,35 +365,17 @@ class HostsTarget(FileTarget):
             return why
         try:
             if fault == "isolate" and self._product_servers:
-                self.network(self._product_servers[0])
+                self.network(self._product_servers[0])  # checks all of them, and raises if one cannot be cut off
         except PlatformError as error:
             return str(error)
         return ""
 
     def _find_networks(self) -> dict[str, dict[str, str]]:
-        """Return how each product's server is cut off. Its whole machine is, unless a peer or this run is on it."""
-        networks = self._ask_each_server(lambda name: self.servers[name].server.network(), self._product_servers)
-        servers_per_network = Counter(
-            (self.servers[name].component, network.get("id")) for name, network in networks.items()
-        )
-        for name, (component, server) in self.servers.items():
-            if name in networks and isinstance(server, Process):
-                has_own_machine = (
-                    networks[name]["id"] != own_network_id()
-                    and servers_per_network[component, networks[name]["id"]] == 1
-                )
-                networks[name]["cuts"] = "machine" if has_own_machine else "processes"
-                if not has_own_machine:
-                    server.check_process_cut(networks[name]["tool"])
-        self._ask_each_server(
-            lambda name: reach.check_partition_possible(self.servers[name].server, networks[name]),
-            self._product_servers,
-        )
-        return networks
+        return partition_scope.variables_by_server({name: self.servers[name] for name in self._product_servers})
 
     @cached_property
     def _product_servers(self) -> list[str]:
-        """The servers that are not in the file's `servers`. Only they decide which faults the platform allows."""
+        """The names of all but the "other" servers. Only these decide which faults the platform allows."""
         return [name for name, (component, _) in self.servers.items() if not is_other_server(component)]
 
     def _ask_each_server(self, ask: Callable[[str], T], only: list[str] | None = None) -> dict[str, T]:

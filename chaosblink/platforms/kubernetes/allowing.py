@@ -84,7 +84,7 @@ def get_if_exists(api: Api, manifest: Json) -> Json | None:
 
 
 def set_chaos_label(api: Api, namespace: str, value: str | None) -> None:
-    """Set the label that allows chaos, or remove it with None. Missing if it cannot be set for lack of a namespace."""
+    """Set the label that allows chaos, or remove it with None. NotFound if there is no namespace to set it on."""
     body = {"metadata": {"labels": {names.CHAOS_LABEL: value}}}
     try:
         api.ask(f"label namespace {namespace}", f"{CORE}/namespaces/{namespace}", "PATCH", body)

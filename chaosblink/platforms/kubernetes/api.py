@@ -88,7 +88,7 @@ The last two come from client code that reads an answer that never arrived.
 
 @contextmanager
 def translating_errors(what_fails: str) -> Iterator[None]:
-    """Convert the client's exceptions to Away with one line."""
+    """Convert the client's exceptions to ApiUnavailable with one line."""
     try:
         yield
     except CLIENT_ERRORS as error:
@@ -156,7 +156,7 @@ class Api:
         return not changed and has_lasted
 
     def path_of(self, manifest: Json) -> str:
-        """Return the path of an object from its manifest; Missing if the cluster does not know the kind."""
+        """Return the path of an object from its manifest; NotFound if the cluster does not know the kind."""
         version = manifest["apiVersion"]
         kind = manifest["kind"]
         metadata = manifest["metadata"]
@@ -223,7 +223,7 @@ class Api:
         return dict(answer.get("data") or {})
 
     def pod(self, namespace: str, name: str) -> Json:
-        """Return a pod; Missing if there is none with this name."""
+        """Return a pod; NotFound if there is none with this name."""
         return self.ask(f"get pod {namespace}/{name}", f"{CORE}/namespaces/{namespace}/pods/{name}")
 
     def pods(self, namespace: str, selector: str = "") -> list[Json]:

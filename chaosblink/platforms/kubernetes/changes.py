@@ -23,7 +23,7 @@ def get_pod(api: Api, namespace: str, name: str) -> Json | None:
 def delete_pod(api: Api, namespace: str, name: str, uid: str, grace_s: int | None = None) -> None:
     """Delete exactly this pod; `grace_s` None uses the pod's own grace period, 0 removes it from the API at once.
 
-    Missing if it is gone, Conflict if another pod has its name.
+    NotFound if it is gone, Conflict if another pod has its name.
     """
     body: Json = {"preconditions": {"uid": uid}}
     if grace_s is not None:
@@ -32,7 +32,7 @@ def delete_pod(api: Api, namespace: str, name: str, uid: str, grace_s: int | Non
 
 
 def evict(api: Api, namespace: str, name: str, uid: str) -> bool:
-    """Evict exactly this pod; return False while a disruption budget forbids it. Missing if it is gone."""
+    """Evict exactly this pod; return False while a disruption budget forbids it. NotFound if it is gone."""
     body: Json = {
         "apiVersion": "policy/v1",
         "kind": "Eviction",

@@ -136,7 +136,7 @@ class Lease:
         )
 
     def _remember(self, answer: Json) -> str:
-        """Remember an answer and return its holder; Away if it is not a lease."""
+        """Remember an answer and return its holder; ApiUnavailable if it is not a lease."""
         if "metadata" not in answer:
             raise ApiUnavailable(f"cluster {self._api.cluster} answered with something that is not a lease")
         self._last_read = {**answer, "spec": answer.get("spec") or {}}
