@@ -17,6 +17,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import click
+
 from chaosblink.instances import PlatformError, raise_if_any
 from chaosblink.platforms import Target
 from chaosblink.recording.rule_results import FAIL
@@ -38,9 +40,8 @@ def read_chart_or_manifests(
     if chart:
         names = {key: chart_options[key] for key in ("release", "namespace", "chart_version") if chart_options[key]}
         files = tuple(map(str, chart_options["files"]))
-        return reading.read_chart(
-            reading.Chart(chart, files, chart_options["sets"], chart_options["texts"], **names), off
-        )
+        wanted = reading.Chart(chart, files, chart_options["sets"], chart_options["texts"], **names)
+        return reading.read_chart(wanted, off, show_first_answers=click.echo)
     if any(value for key, value in chart_options.items() if key != "namespace"):
         raise PlatformError("manifests are already rendered; -f, --set, --release and --chart-version need --chart")
     return reading.read_manifests(str(manifests), chart_options["namespace"] or "", off)

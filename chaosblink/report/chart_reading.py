@@ -25,6 +25,7 @@ _ANSWERS = {
     WILL_IT_FAIL_OVER: "One failure can cause an outage or lose data.",
     DO_VALUES_MATTER: "Some values do nothing.",
 }
+_NOTHING_BROKEN = "Reading found no broken rule."
 _MOST_SHOWN = 30
 """How many findings of one rule the terminal shows without --verbose."""
 
@@ -41,6 +42,8 @@ class ChartReading(ConformanceReport):
     """The user's values files, and `--set` if that was used."""
     is_rendered: bool = False
     """Whether the user has given manifests instead of a chart."""
+    first_answers_were_shown: bool = False
+    """Whether the terminal already has `first_answers`, so that `text` only continues it."""
 
     @property
     def heading(self) -> str:
@@ -91,25 +94,44 @@ class ChartReading(ConformanceReport):
         command = f"{self.test_run} {self.proof}".strip()
         return f"{finding} Only a real kill proves a failover: `{command}`."
 
+    def first_answers(self) -> str:
+        """Return the terminal's output before the values are tried. It ends with the heading of that slow question."""
+        paragraphs = [wrapped(f"{self.heading} {self.origin}")]
+        for question in (WILL_IT_START, WILL_IT_FAIL_OVER):
+            paragraphs += [click.style(question, bold=True), *(self._findings(question) or [_NOTHING_BROKEN])]
+        return "\n\n".join([*paragraphs, click.style(DO_VALUES_MATTER, bold=True)]) + "\n"
+
     def text(self) -> str:
-        """Return the output for the terminal: the verdict, the broken rules by question, and what is left open."""
+        """Return the output for the terminal. The verdict comes first, or last if the first answers were shown."""
+        if self.first_answers_were_shown:
+            findings = self._findings(DO_VALUES_MATTER) or [_NOTHING_BROKEN]
+            paragraphs = [*findings, *self._left_open(), self._verdict_paragraph()]
+        else:
+            paragraphs = [wrapped(f"{self.heading} {self.origin}") + "\n" + self._verdict_paragraph()]
+            for question in _ANSWERS:
+                if findings := self._findings(question):
+                    paragraphs += [click.style(question, bold=True), *findings]
+            paragraphs += self._left_open()
+        return "\n\n".join(filter(None, paragraphs))
+
+    def _verdict_paragraph(self) -> str:
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
-        header = [
-            wrapped(f"{self.heading} {self.origin}"),
+        lines = [
             wrapped(self.answer),
             f"{verdict}   {self.counts}",
             f"{counted(len(self.servers), 'group')} of servers read in {self.seconds:.1f} s; nothing was installed",
         ]
-        paragraphs = ["\n".join(header)]
-        for question in _ANSWERS:
-            if broken := [each for each in self._results_with(FAIL) if each.question == question]:
-                paragraphs.append(click.style(question, bold=True))
-                paragraphs += map(self._finding, broken)
-        paragraphs += self._unanswered()
+        return "\n".join(lines)
+
+    def _findings(self, question: str) -> list[str]:
+        return [self._finding(each) for each in self._results_with(FAIL) if each.question == question]
+
+    def _left_open(self) -> Iterator[str]:
+        """Yield the paragraphs on what no rule could answer."""
+        yield from self._unanswered()
         if self.expected:
-            paragraphs.append(wrapped(f"Expected from outside the chart: {'; '.join(self.expected)}"))
-        paragraphs += self._closing_paragraphs()
-        return "\n\n".join(filter(None, paragraphs))
+            yield wrapped(f"Expected from outside the chart: {'; '.join(self.expected)}")
+        yield from self._closing_paragraphs()
 
     def stored(self) -> dict[str, object]:
         return super().stored() | {"chart": self.name, "expected": self.expected}

@@ -27,12 +27,17 @@ def read_text(path: Path) -> str:
         content = path.read_bytes()
     except OSError as error:
         raise FileError(f"{path} cannot be read: {error.strerror}") from None
+    return decode_text(content, str(path))
+
+
+def decode_text(content: bytes, name: str) -> str:
+    """Return the text in what was read from a file or a pipe, as `read_text` does. An error calls that `name`."""
     try:
         text = content.decode(json.detect_encoding(content))  # UTF-8, -16 or -32, with or without a BOM
     except UnicodeDecodeError as error:
         line = error.object.count(b"\n", 0, error.start) + 1
         byte = f"byte 0x{error.object[error.start]:02x} is not {error.encoding.upper()}"
-        raise FileError(f"{path}, line {line}: {byte}; save the file as UTF-8") from None
+        raise FileError(f"{name}, line {line}: {byte}; save the file as UTF-8") from None
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 

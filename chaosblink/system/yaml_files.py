@@ -155,12 +155,30 @@ for _tag in ("timestamp", "value", "binary"):
     _LenientLoader.add_constructor(f"tag:yaml.org,2002:{_tag}", _LenientLoader.construct_scalar)
 
 
+class _RedefiningAnchors(yaml.composer.Composer, _LenientLoader):
+    """Let an anchor replace an earlier one of its name, as YAML allows. libyaml refuses that, but is faster."""
+
+    def __init__(self, text: str) -> None:
+        _LenientLoader.__init__(self, text)
+        yaml.composer.Composer.__init__(self)
+
+    def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node:
+        if not self.check_event(yaml.AliasEvent):
+            self.anchors.pop(self.peek_event().anchor, None)
+        return super().compose_node(parent, index)
+
+
+def _may_redefine_anchor(text: str) -> bool:
+    names = re.findall(r"&([\w-]+)\s", text)
+    return len(set(names)) < len(names)
+
+
 def kubernetes_documents(text: str, name: str) -> list[tuple[yaml.Node, Any]]:
     """Return the node and the content of each document for Kubernetes. A FileError quotes nothing of the text."""
     documents = []
     line = 1  # where the current document starts, for errors without a position
     try:
-        loader = _LenientLoader(text)
+        loader: Any = _RedefiningAnchors(text) if _may_redefine_anchor(text) else _LenientLoader(text)
         while loader.check_node():
             node = loader.get_node()
             line = node.start_mark.line + 1

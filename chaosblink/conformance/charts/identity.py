@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from chaosblink.conformance.charts import objects
+from chaosblink.conformance.charts import documents, objects
 from chaosblink.conformance.charts.chart_files import ChartFiles
 from chaosblink.conformance.charts.objects import mappings_at, text_at
 from chaosblink.conformance.charts.release import Release
@@ -68,7 +68,7 @@ def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIden
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
         renderer = Renderer(chart, Path(folder))
         try:
-            release = Release(objects.parse(renderer.render(), "the chart's render"), chart.namespace)
+            release = Release(documents.parse(renderer.render(), "the chart's render").objects, chart.namespace)
         except RenderError as error:
             raise PlatformError(f"the chart does not render: {error}; check its values") from None
         described = ChartFiles.read(renderer.path).data("Chart.yaml")

@@ -1,4 +1,4 @@
-"""Reads Kubernetes objects from rendered manifests, for the chart rules.
+"""A Kubernetes object from rendered manifests, and safe access to its fields, for the chart rules.
 
 No API server has validated these objects, so a field may be missing or have any type. The functions `..._at` follow a
 path of keys, and return an empty value instead of raising.
@@ -7,24 +7,11 @@ path of keys, and return an empty value instead of raising.
 from __future__ import annotations
 
 import re
-import sys
-from bisect import bisect_right
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
-from chaosblink.instances import PlatformError
-from chaosblink.system.text_files import read_text
-from chaosblink.system.yaml_files import kubernetes_documents
-
-MOST_BYTES = 20 * 2**20
-MOST_OBJECTS = 5000
-"""These limits keep a huge input from exhausting memory or time."""
 STANDARD_INPUT = "standard input"
-_SOURCE = "# Source: "
-"""Helm prints this comment, with a template's path, before the objects of that template."""
-_SUFFIXES = (".yaml", ".yml", ".json")
 
 
 def mapping_at(data: Any, *keys: str) -> dict[str, Any]:
@@ -146,60 +133,3 @@ class Object:
 def sub_chart_keys(source: str) -> tuple[str, ...]:
     """Return the key of the values for a template's chart: `("cache",)` for `shop/charts/cache/templates/a.yaml`."""
     return tuple(source.partition("/templates/")[0].split("/")[2::2])
-
-
-def parse(content: str, name: str) -> list[Object]:
-    """Return the objects in a text; PlatformError if it is no valid YAML or too large."""
-    _check_size(len(content), name)
-    sources = [
-        (line, row.removeprefix(_SOURCE).strip())
-        for line, row in enumerate(content.split("\n"))
-        if row.startswith(_SOURCE)
-    ]
-    objects: list[Object] = []
-    for node, data in kubernetes_documents(content, name):
-        # A document comes from the template in the last `# Source:` comment above it.
-        comments_above = bisect_right(sources, node.start_mark.line, key=lambda mark: mark[0])
-        source = sources[comments_above - 1][1] if comments_above else ""
-        items = mappings_at(data, "items") if text_at(data, "kind").endswith("List") else [data]
-        for item in items:
-            if text_at(item, "kind") and text_at(item, "apiVersion"):
-                objects.append(Object(item, source, file=name, line=node.start_mark.line + 1))
-    return objects
-
-
-def read(source: str) -> list[Object]:
-    """Return the objects in a file, a folder with its subfolders, or with `-` the standard input."""
-    if source == "-":
-        objects = parse(sys.stdin.buffer.read(MOST_BYTES + 1).decode("utf-8-sig", "replace"), STANDARD_INPUT)
-    elif (path := Path(source)).is_dir():
-        if (path / "Chart.yaml").exists():
-            raise PlatformError(f"{path} is a chart; name it with --chart")
-        files = [file for file in sorted(path.rglob("*")) if file.suffix in _SUFFIXES and file.is_file()]
-        _check_size(sum(file.stat().st_size for file in files), source)
-        objects = [resource for file in files for resource in parse(read_text(file), str(file))]
-    else:
-        objects = parse(limited_text(path), source)
-    if not objects:
-        name = STANDARD_INPUT if source == "-" else source
-        raise PlatformError(f"{name} holds no Kubernetes object; check the command that renders the manifests")
-    return objects
-
-
-def limited_text(path: Path) -> str:
-    """Return the text of a file or a pipe that is within the limit."""
-    if path.is_file():
-        _check_size(path.stat().st_size, str(path))
-        return read_text(path)
-    try:
-        with path.open("rb") as pipe:
-            content = pipe.read(MOST_BYTES + 1)
-    except OSError as error:
-        raise PlatformError(f"{path} cannot be read: {error.strerror}") from None
-    _check_size(len(content), str(path))
-    return content.decode("utf-8-sig", "replace")
-
-
-def _check_size(size: int, name: str) -> None:
-    if size > MOST_BYTES:
-        raise PlatformError(f"{name} is larger than {MOST_BYTES >> 20} MiB; read one release at a time")

@@ -13,16 +13,19 @@ import shlex
 import tarfile
 import tempfile
 import zlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
 from chaosblink import components
 from chaosblink.components.rules import Unexamined
-from chaosblink.conformance.charts import failover_rules, objects, start_rules, values
+from chaosblink.conformance.charts import documents, failover_rules, manifest_files, objects, start_rules, values
 from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.documents import Manifests
 from chaosblink.conformance.charts.fix_places import FixLocator
+from chaosblink.conformance.charts.gitops.rendering import Renders, render_declared_charts
+from chaosblink.conformance.charts.input_limits import check_object_count
 from chaosblink.conformance.charts.renderer import Chart, Renderer, RenderError
 from chaosblink.conformance.charts.rules import (
     HOLDS,
@@ -30,6 +33,7 @@ from chaosblink.conformance.charts.rules import (
     ChartRelease,
     ChartRule,
     Locate,
+    Undecided,
     Violation,
     chart_rule,
     leader_kill_of,
@@ -40,8 +44,8 @@ from chaosblink.conformance.rule_catalog import rules_of
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.recording.chart_results import DO_VALUES_MATTER, WILL_IT_FAIL_OVER, WILL_IT_START, ChartResult
-from chaosblink.recording.rule_results import FAIL
+from chaosblink.recording.chart_results import WILL_IT_START, ChartResult
+from chaosblink.recording.rule_results import FAIL, RuleResult
 from chaosblink.report.chart_reading import ChartReading
 from chaosblink.system import schemas
 from chaosblink.system.yaml_files import read_yaml
@@ -54,66 +58,103 @@ from chaosblink.system.yaml_files import read_yaml
     effect="Helm installs nothing, and no other rule can be applied",
     fix="correct the template or the value, and run this again: Helm stops at the first error",
 )
-def _renders(outcome: Renderer | RenderError) -> ChartFindings:
-    """Report whether the chart renders. Unlike the other rules, this one gets no release, since there may be none."""
-    yield Violation(str(outcome)) if isinstance(outcome, RenderError) else HOLDS
-    if isinstance(outcome, Renderer) and outcome.skipped_schema:
+def _renders(renders: Renders) -> ChartFindings:
+    """Report whether the charts render. Unlike most rules, this one gets no release, since there may be none."""
+    yield from map(Violation, renders.errors)
+    if renders.succeeded:
+        yield HOLDS
+    if renders.skipped_schema:
         yield Unexamined("whether the values fit the chart's schema, which refers to a URL that does not answer")
+
+
+@chart_rule(
+    "chart-input",
+    WILL_IT_START,
+    "Every object of the input was read",
+    effect="no rule has judged that part",
+    fix="render it yourself, and pipe it into --manifests -",
+)
+def _is_all_read(manifests: Manifests) -> ChartFindings:
+    yield from map(Undecided, manifests.unread)
+    yield from map(Unexamined, manifests.unexamined)
 
 
 def every_rule() -> list[ChartRule]:
     """Return the rules in the order of their questions."""
-    modules = start_rules, *product_modules(), failover_rules, values
-    rendered = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
-    return [
-        _renders,
-        *sorted(
-            rendered.values(),
-            key=lambda rule: (WILL_IT_START, WILL_IT_FAIL_OVER, DO_VALUES_MATTER).index(rule.question),
-        ),
-    ]
+    return [_renders, _is_all_read, *_object_rules(), values.unread, values.unread_addresses]
 
 
-def read_chart(chart: Chart, off: Mapping[str, str] | None = None, with_values: bool = True) -> ChartReading:
-    """Render a chart and judge it. `off` maps rules to the reasons for turning them off.
+def _object_rules() -> list[ChartRule]:
+    """Return the rules that need only the objects: first those about the start, then those about a failover."""
+    modules = start_rules, *product_modules(), failover_rules
+    by_name = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
+    return sorted(by_name.values(), key=lambda rule: rule.question != WILL_IT_START)
 
+
+def read_chart(
+    chart: Chart,
+    off: Mapping[str, str] | None = None,
+    with_values: bool = True,
+    show_first_answers: Callable[[str], None] | None = None,
+) -> ChartReading:
+    """Render a chart and judge it.
+
+    The question about values takes many renders. Before these, `show_first_answers` gets the text for the other two.
     A template that fails is a finding. PlatformError means that the input is bad, or the chart out of reach.
     """
-    with opened(chart, off or {}, with_values) as (reading, _, _):
-        return reading
+    off = off or {}
+    with _judged(chart, off, beside=()) as (reading, renderer, release, locator):
+        if not release or not with_values:
+            return reading
+        if show_first_answers and values.unread.name not in off:
+            show_first_answers(reading.first_answers())
+            reading = replace(reading, first_answers_were_shown=True)
+        value_results = _apply_value_rules(renderer, release, locator.values, off)
+        return _completed(reading, [*reading.results, *value_results], release)
 
 
 @contextmanager
 def opened(
-    chart: Chart, off: Mapping[str, str], with_values: bool = False, beside: Sequence[objects.Object] = ()
+    chart: Chart, off: Mapping[str, str], beside: Sequence[objects.Object] = ()
 ) -> Iterator[tuple[ChartReading, Renderer, ChartRelease | None]]:
-    """Render and judge a chart. Yield the reading, the renderer, and the release unless the render has failed.
+    """Judge a chart's objects. Yield the reading, the renderer, and the release unless the render has failed.
 
     Within the block, the renderer's private copies exist, so the caller can install exactly what was judged. `beside`
     are objects that the caller applies before the chart. They can only remove obstacles to its start.
     """
+    with _judged(chart, off, beside) as (reading, renderer, release, _):
+        yield reading, renderer, release
+
+
+@contextmanager
+def _judged(
+    chart: Chart, off: Mapping[str, str], beside: Sequence[objects.Object]
+) -> Iterator[tuple[ChartReading, Renderer, ChartRelease | None, FixLocator]]:
+    """Like `opened`, but also yield the locator, which has already read the chart's values."""
     blank = _empty_reading(without_secrets(chart.source), without_secrets(_options(chart)))
     with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
         renderer = Renderer(chart, Path(folder))
         blank = replace(blank, name=_name_of(renderer), values_from=_values_from(chart))
         try:
-            rendered = objects.parse(renderer.render(), f"the render of {blank.source}")
+            manifests = documents.parse(renderer.render(), f"the render of {blank.source}")
         except RenderError as error:
-            locate = FixLocator(ChartRelease([]), renderer).of_render_error
-            yield _completed(blank, [_renders.apply(error, {}, locate)]), renderer, None
+            locator = FixLocator(ChartRelease([]), renderer)
+            failure = _renders.apply(Renders(errors=[str(error)]), {}, locator.of_render_error)
+            yield _completed(blank, [failure]), renderer, None, locator
             return
-        if not rendered:
+        if not manifests.objects:
             raise PlatformError(f"{blank.source} renders no object; check its values")
-        release = _release_of(rendered, chart.namespace)
+        release = _release_of(manifests.objects, chart.namespace)
         locator = FixLocator(release, renderer)
         results = _apply_object_rules(release, off, locator.places)
         if beside:
             # An obstacle to the start gets the result that it has together with those objects.
-            together = _apply_object_rules(_release_of([*rendered, *beside], chart.namespace), off, locator.places)
+            with_those = _release_of([*manifests.objects, *beside], chart.namespace)
+            together = _apply_object_rules(with_those, off, locator.places)
             results = [both if _is_obstacle(alone) else alone for alone, both in zip(results, together, strict=True)]
-        if with_values:
-            results += _apply_value_rules(renderer, release, locator.values, off)
-        yield _completed(blank, [_renders.apply(renderer, {}), *results], release), renderer, release
+        renders = Renders(succeeded=1, skipped_schema=renderer.skipped_schema)
+        results = [_renders.apply(renders, {}), _is_all_read.apply(manifests, off), *results]
+        yield _completed(blank, results, release), renderer, release, locator
 
 
 def _is_obstacle(result: ChartResult | None) -> bool:
@@ -122,11 +163,15 @@ def _is_obstacle(result: ChartResult | None) -> bool:
 
 
 def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | None = None) -> ChartReading:
-    """Judge the manifests in a file, a folder, or with `-` the standard input."""
+    """Judge the manifests in a file, a folder, or with `-` the standard input, with the charts that they declare."""
+    off = off or {}
     blank = _empty_reading(objects.STANDARD_INPUT if source == "-" else source, shlex.join(["--manifests", source]))
-    release = _release_of(objects.read(source), namespace)
+    manifests, renders = render_declared_charts(manifest_files.read(source), namespace)
+    release = _release_of(manifests.objects, namespace)
     blank = replace(blank, name=", ".join(_charts_behind(release)), is_rendered=True)
-    return _completed(blank, _apply_object_rules(release, off or {}, FixLocator(release).places), release)
+    results = [_renders.apply(renders, {}), _is_all_read.apply(manifests, off)]
+    results += _apply_object_rules(release, off, FixLocator(release).places)
+    return _completed(blank, results, release)
 
 
 def _name_of(renderer: Renderer) -> str:
@@ -182,8 +227,7 @@ def _apply_value_rules(
 
 def _release_of(rendered: list[objects.Object], namespace: str) -> ChartRelease:
     """Return the release of these objects; PlatformError if it is too large or still has placeholders."""
-    if len(rendered) > objects.MOST_OBJECTS:
-        raise PlatformError(f"there are more than {objects.MOST_OBJECTS:,} objects; read one release at a time")
+    check_object_count(len(rendered))
     release = ChartRelease(rendered, namespace)
     for container in release.servers:
         if not re.fullmatch("[0-9]*", objects.text_at(container.workload.object.spec, "replicas")):
@@ -195,8 +239,7 @@ def _apply_object_rules(
     release: ChartRelease, off: Mapping[str, str], locate: Locate | None = None
 ) -> list[ChartResult | None]:
     """Apply every rule that needs only the objects. A result is None if its rule has found nothing to examine."""
-    rules = [rule for rule in every_rule() if rule is not _renders and rule.question != DO_VALUES_MATTER]
-    return [rule.apply(release, off, locate) for rule in rules]
+    return [rule.apply(release, off, locate) for rule in _object_rules()]
 
 
 def _options(chart: Chart) -> str:
@@ -218,9 +261,9 @@ def _empty_reading(source: str, options: str) -> ChartReading:
 
 
 def _completed(
-    blank: ChartReading, results: list[ChartResult | None], release: ChartRelease | None = None
+    blank: ChartReading, results: Sequence[RuleResult | None], release: ChartRelease | None = None
 ) -> ChartReading:
-    """Return an empty reading filled with its results, its servers and the time that it took."""
+    """Return a reading with these results, its servers and the time that it took."""
     workloads = list(dict.fromkeys(container.workload for container in release.servers)) if release else []
     return replace(
         blank,

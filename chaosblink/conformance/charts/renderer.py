@@ -22,10 +22,10 @@ from typing import Any
 
 from chaosblink.conformance.charts import helm_errors
 from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.input_limits import read_limited
 from chaosblink.conformance.charts.objects import (
     as_text,
     flattened,
-    limited_text,
     mapping_at,
     mappings_at,
     merged,
@@ -61,6 +61,8 @@ class Chart:
     release: str = "release-name"
     namespace: str = "default"
     chart_version: str = ""
+    repository: str = ""
+    """The URL of a Helm repository, if `source` is only the name of a chart there."""
 
 
 class RenderError(Exception):
@@ -108,13 +110,19 @@ def _download_helm(folder: Path) -> Path:
     return folder / "helm"
 
 
+def _as_json(values: dict[str, Any]) -> str:
+    """Return JSON that Helm's YAML parser takes. That refuses an escaped emoji, and unescaped control characters."""
+    text = json.dumps(values, ensure_ascii=False)
+    return re.sub(r"[\x7f-\x9f\u2028\u2029\ufeff-\uffff]", lambda character: f"\\u{ord(character[0]):04x}", text)
+
+
 class Renderer:
     """Renders one chart as often as needed. `folder` is private, and holds every copy."""
 
     def __init__(self, chart: Chart, folder: Path) -> None:
         self.chart = chart
         self._folder = folder
-        self.texts = {name: limited_text(Path("/dev/stdin" if name == "-" else name)) for name in chart.files}
+        self.texts = {name: read_limited(Path("/dev/stdin" if name == "-" else name)) for name in chart.files}
         """The text of each values file. A pipe can be read only once, so Helm gets copies."""
         self.given: dict[str, Any] = {}
         """The values of these files together."""
@@ -146,16 +154,21 @@ class Renderer:
 
     def _local_chart(self) -> Path:
         """Return the chart's path, after pulling it if it is not on this machine."""
+        if self.chart.repository:
+            return self._pull(f"--repo={self.chart.repository}")
         if (path := Path(self.chart.source)).exists():
             if path.is_dir() and not (path / "Chart.yaml").is_file():
                 raise PlatformError(f"{path} has no Chart.yaml; name a chart's folder, or use --manifests")
             return path.absolute()
         if self.chart.source.startswith((".", "/", "-")) or "/" not in self.chart.source:
             raise PlatformError(f"there is no chart {path}; name a folder, an archive, a URL or REPOSITORY/NAME")
+        return self._pull()
+
+    def _pull(self, *options: str) -> Path:
         pulled = self._folder / "pulled"
         pulled.mkdir()
-        options = f"--destination={pulled}", f"--version={self.chart.chart_version}"
-        self._run_or_raise("check the chart's name and version", "pull", self.chart.source, *options)
+        options += f"--destination={pulled}", f"--version={self.chart.chart_version}"
+        self._run_or_raise("check the chart's name and version", "pull", *options, "--", self.chart.source)
         return next(pulled.glob("*.tgz"))
 
     def render(self) -> str:
@@ -186,7 +199,7 @@ class Renderer:
 
     def with_values(self, values: dict[str, Any]) -> str | None:
         """Return the manifests with these values instead of `--set`, or None if they do not render."""
-        done = self._template("--values=-", given=json.dumps(values))
+        done = self._template("--values=-", given=_as_json(values))
         return None if done.returncode else done.stdout
 
     def as_helm_reads(self) -> dict[str, Any]:
@@ -240,7 +253,7 @@ class Renderer:
         write_private(own_list, users_list.read_bytes() if users_list.is_file() else b"")
         variables = {"HELM_REPOSITORY_CONFIG": str(own_list), "HELM_REPOSITORY_CACHE": str(self._folder / "cache")}
         advice = "run `helm dependency build` where its repositories can be reached"
-        metadata = kubernetes_documents(limited_text(copy / "Chart.yaml"), "Chart.yaml")[0][1]
+        metadata = kubernetes_documents(read_limited(copy / "Chart.yaml"), "Chart.yaml")[0][1]
         repositories = dict.fromkeys(text_at(each, "repository") for each in mappings_at(metadata, "dependencies"))
         for index, url in enumerate(repositories):
             relative = url.removeprefix("file://")

@@ -16,7 +16,8 @@ from contextlib import suppress
 from functools import cache, lru_cache
 from typing import Any
 
-from chaosblink.conformance.charts.objects import MOST_OBJECTS, list_at, mapping_at, mappings_at, text_at
+from chaosblink.conformance.charts.input_limits import MOST_OBJECTS
+from chaosblink.conformance.charts.objects import list_at, mapping_at, mappings_at, text_at
 from chaosblink.conformance.charts.release import Container
 from chaosblink.conformance.charts.rules import (
     HOLDS,

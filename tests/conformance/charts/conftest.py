@@ -29,7 +29,7 @@ class Answer:
 def ask(tmp_path: Path) -> Callable[..., Answer]:
     """Return a function that calls `chaosblink conformance`. Bad input gives the code 2 and its message."""
 
-    def call(*words: object, given: str | None = None) -> Answer:
+    def call(*words: object, given: str | bytes | None = None) -> Answer:
         folder = tmp_path / "answer"
         result = CliRunner().invoke(conformance, [*map(str, words), "--output", str(folder)], input=given)
         if isinstance(result.exception, PlatformError):

@@ -284,3 +284,10 @@ def test_a_placeholder_is_not_taken_for_one_replica(ask) -> None:
 def test_identity_may_leave_its_placement_to_the_scheduler(ask) -> None:
     given = changed("login\n      topologySpreadConstraints", "login\n      x")
     assert ask("--manifests", "-", given=given).broken == {}
+
+
+@needs_helm
+def test_an_emoji_does_not_keep_the_values_from_being_tried(ask, tmp_path: Path) -> None:
+    (file := tmp_path / "mine.yaml").write_text('note: "\U0001f680 \\x85\\x7f"\nnot: 1', encoding="utf-8")
+    answer = ask("--chart", chart(tmp_path, OBJECT % "a" + "# {{ b64enc .Values.note }}"), "-f", file)
+    assert answer.broken["values-unread"]["findings"] == [f"{file}:2: not has no effect"]

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.conformance.charts import objects, renderer
+from chaosblink.conformance.charts import input_limits, renderer
 from chaosblink.conformance.charts.reading import every_rule, read_chart
 from chaosblink.instances import PlatformError
 from chaosblink.system import plugins
@@ -254,8 +254,8 @@ BOMB = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [{', '.join([f'*a{n}'] * 
         ("a: \0", "standard input, line 1: an alias, a tag or a character"),
         (BOMB, "aliases repeat more than"),
         ("[" * 200 + "]" * 200, "levels deep"),
-        ("#" * (objects.MOST_BYTES + 1), "is larger than 20 MiB"),
-        ("{apiVersion: v1, kind: Pod}\n---\n" * (objects.MOST_OBJECTS + 1), "more than 5,000 objects"),
+        ("#" * (input_limits.MOST_BYTES + 1), "is larger than 20 MiB"),
+        ("{apiVersion: v1, kind: Pod}\n---\n" * (input_limits.MOST_OBJECTS + 1), "more than 5,000 objects"),
     ],
     ids=range(10),
 )

@@ -4,12 +4,13 @@ import cProfile
 import pstats
 from pathlib import Path
 
+import click
 import pytest
 
 from chaosblink.conformance.charts import reading
 from chaosblink.conformance.charts.objects import Object
 from chaosblink.conformance.charts.probing import marked_change
-from chaosblink.conformance.charts.renderer import Renderer
+from chaosblink.conformance.charts.renderer import Chart, Renderer
 from chaosblink.conformance.charts.similar_names import NameIndex
 
 STORE = """
@@ -78,3 +79,20 @@ def test_many_values_share_a_few_renders(ask, tmp_path: Path, monkeypatch) -> No
     unread = [f"part{n}.{name} has no effect" for n in range(10) for name in ("x", "z", "flag")]
     assert [finding.rpartition(": ")[2] for finding in findings] == unread
     assert len(renders) == 10  # three unchanged, two each for texts and numbers, one for switches, and two deletions
+
+
+@pytest.mark.usefixtures("has_helm")
+def test_the_first_two_answers_are_shown_before_any_value_is_tried(monkeypatch) -> None:
+    shown = []
+    render = Renderer.with_values
+    monkeypatch.setattr(Renderer, "with_values", lambda *given: shown.append("a render") or render(*given))
+    chart = Chart(str(Path(__file__).with_name("shop")), settings=("vault.enabled=true,web.replica=3",))
+    rest = click.unstyle(reading.read_chart(chart, show_first_answers=shown.append).text())
+
+    first = click.unstyle(shown[0])
+    assert "Will it start?\n\n✗ vault-storage:" in first
+    assert "Will it fail over, and lose nothing?\n\n✗ " in first
+    assert first.endswith("Do my values do anything?\n")
+    assert rest.startswith("✗ values-unread: --set: web.replica has no effect")
+    assert "vault-storage" not in rest
+    assert rest.splitlines()[-2].startswith("NOT READY ")

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.conformance.charts import objects, reading
+from chaosblink.conformance.charts import documents, objects, reading
 from chaosblink.report.chart_reading import ChartReading
 
 SOUND = Path(__file__).with_name("sound.yaml").read_text()
@@ -144,7 +144,7 @@ def places(data: Any) -> Iterator[tuple[Any, Any]]:
 @pytest.mark.long
 @pytest.mark.parametrize("junk", [None, "text", [[1]], {1: {}}], ids=str)
 def test_a_field_of_any_type_does_not_crash_a_rule(junk: Any) -> None:
-    data = [one.data for one in objects.parse(SOUND, "sound")]
+    data = [one.data for one in documents.parse(SOUND, "sound").objects]
     for holder, key in list(places(data))[1:]:
         kept, holder[key] = holder[key], copy.deepcopy(junk)
         release = reading.ChartRelease([objects.Object(one) for one in data if isinstance(one, dict)])

@@ -18,7 +18,7 @@ from pathlib import Path
 import click
 
 from blinkchamber.own_chart.zitadel import ACCOUNT_SECRET
-from chaosblink.conformance.charts import objects, reading
+from chaosblink.conformance.charts import documents, manifest_files, reading
 from chaosblink.conformance.charts.objects import Object, text_at
 from chaosblink.conformance.charts.references import SECRET
 from chaosblink.conformance.charts.release import Release
@@ -90,7 +90,7 @@ def install_plan(request: InstallRequest, rules_off: dict[str, str], progress: P
         assert release
         # A command may install an operator, so with one we cannot know which kinds the cluster will have.
         if not request.before_install:
-            with_crds = objects.parse(renderer.with_definitions(), "the chart's render with its crds")
+            with_crds = documents.parse(renderer.with_definitions(), "the chart's render with its crds").objects
             raise_if_any(_unknown_kinds(release, [*prerequisites, *with_crds]))
         if request.after_vault and not (release.of_kind("vault") or manifests or request.before_install):
             raise PlatformError("--after-vault needs a Vault, and the chart has none: check its values")
@@ -146,7 +146,7 @@ def _read_manifests(path: Path) -> list[Object]:
         raise PlatformError(f"--manifest {path}: there is no such file or folder")
     if (path / "Chart.yaml").exists():
         raise PlatformError(f"--manifest {path} is a chart: install it with --before-install 'helm install ...'")
-    return objects.read(str(path.absolute()))
+    return manifest_files.read(str(path.absolute())).objects
 
 
 def _refuse_obstacles(chart_reading: ChartReading, request: InstallRequest) -> None:

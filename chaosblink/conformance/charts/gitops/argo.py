@@ -1,0 +1,95 @@
+"""Works out which charts Argo CD installs for an `Application`, and with which values.
+
+An Application has one or more *sources*. Each is a chart in a Helm repository or a path in a Git repository. A source
+with a `ref` lends its files to the others, as in `$values/production.yaml`.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from chaosblink.conformance.charts.gitops.declared import (
+    CannotRenderError,
+    Checkout,
+    DeclaredChart,
+    chart_in_repository,
+    refuse_other_keys,
+)
+from chaosblink.conformance.charts.objects import Object, as_text, list_at, mapping_at, mappings_at, text_at
+
+Source = dict[str, Any]
+_SOURCE_KEYS = ("repoURL", "targetRevision", "chart", "path", "helm", "ref", "name")
+_HELM_KEYS = ("releaseName", "valueFiles", "ignoreMissingValueFiles", "values", "valuesObject", "parameters")
+_HELM_KEYS_WITHOUT_EFFECT = ("passCredentials", "skipCrds", "skipTests", "version")
+"""These change nothing that a rule examines."""
+
+
+def charts_of(application: Object) -> list[DeclaredChart]:
+    """Return the chart of each source; CannotRenderError if any is something else, or out of reach."""
+    sources = mappings_at(application.spec, "sources") or [mapping_at(application.spec, "source")]
+    by_ref = {f"${text_at(source, 'ref')}": source for source in sources if source.get("ref")}
+    installed = [source for source in sources if source.get("chart") or source.get("path")]
+    if not installed:
+        raise CannotRenderError("it names no chart")
+    return [_chart_of(application, source, by_ref) for source in installed]
+
+
+def _chart_of(application: Object, source: Source, by_ref: dict[str, Source]) -> DeclaredChart:
+    helm = mapping_at(source, "helm")
+    refuse_other_keys(source, _SOURCE_KEYS)
+    refuse_other_keys(helm, _HELM_KEYS + _HELM_KEYS_WITHOUT_EFFECT)
+    if name := text_at(source, "chart"):
+        chart = chart_in_repository(text_at(source, "repoURL"), name, text_at(source, "targetRevision"))
+    else:
+        chart = _checkout_of(application, source).chart(text_at(source, "path"))
+    files = [_values_file(application, source, as_text(file), by_ref) for file in list_at(helm, "valueFiles")]
+    parameters = mappings_at(helm, "parameters")
+    chart = replace(
+        chart,
+        files=tuple(str(file) for file in files if file.exists() or not helm.get("ignoreMissingValueFiles")),
+        settings=tuple(_assignment(one) for one in parameters if not one.get("forceString")),
+        strings=tuple(_assignment(one) for one in parameters if one.get("forceString")),
+        release=text_at(helm, "releaseName") or application.name,
+        namespace=text_at(application.spec, "destination", "namespace") or "default",
+    )
+    return DeclaredChart(chart, _inline_values(helm))
+
+
+def _checkout_of(application: Object, source: Source) -> Checkout:
+    return Checkout(application, text_at(source, "repoURL"), text_at(source, "targetRevision"))
+
+
+def _values_file(application: Object, source: Source, name: str, by_ref: dict[str, Source]) -> Path:
+    """Return where an entry of a source's `valueFiles` is on this machine."""
+    ref, _, path_in_ref = name.partition("/")
+    if re.search(r"://|[*?\[$]", path_in_ref if ref in by_ref else name):
+        raise CannotRenderError("one of its `valueFiles` is a URL or a pattern, or has a variable")
+    if ref in by_ref:
+        return _checkout_of(application, by_ref[ref]).path(path_in_ref)
+    if source.get("chart"):
+        raise CannotRenderError("one of its `valueFiles` is inside a packed chart")
+    checkout = _checkout_of(application, source)
+    return checkout.path(name, below=checkout.path(text_at(source, "path")))
+
+
+def _inline_values(helm: dict[str, Any]) -> list[str]:
+    text = helm.get("values")
+    mapping = helm.get("valuesObject")
+    if text and mapping:
+        raise CannotRenderError("it has both `values` and `valuesObject`")
+    if not isinstance(text, str | None):
+        raise CannotRenderError("its `values` is no text; a mapping belongs into `valuesObject`")
+    return [yaml.safe_dump(mapping, sort_keys=False)] if mapping else [text] if text else []
+
+
+def _assignment(parameter: dict[str, Any]) -> str:
+    """Return a parameter as `--set` takes it. A comma would begin the next one, except in a list such as `{a,b}`."""
+    value = text_at(parameter, "value")
+    is_list = value.startswith("{") and value.endswith("}")
+    escaped = value if is_list else re.sub(r"(?<!\\),", r"\\,", value)
+    return f"{text_at(parameter, 'name')}={escaped}"
