@@ -68,7 +68,7 @@ def test_the_printed_command_replays_the_same_round(monkeypatch):
         return plan.plan_rounds([chosen], options)
 
     first, again = planned(Options(storm=60, seed=7)), []
-    monkeypatch.setattr("blinkchamber.runs.run.run", lambda _, options, *__: again.extend(planned(options)))
+    monkeypatch.setattr("blinkchamber.runs.run.run", lambda _, options, **__: again.extend(planned(options)))
     CliRunner().invoke(main, shlex.split(first[0].command)[1:], catch_exceptions=False)
     assert again == first
 
