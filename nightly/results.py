@@ -266,7 +266,7 @@ def _compare_figures(night: Night, last: Night, part: Experiments, result: Resul
     new, known = with_baseline_outage_rule(old, new, report), decide(report).let_pass
     compared = gate.compare_strictly(old, new, known, timed=_is_timed(night, part), partial=bool(night.size.only))
     result.changes = _changes(compared)
-    if worse := [each.key for each in compared.of(figure_change.WORSE)]:
+    if worse := [each.key for each in compared.changes_with(figure_change.WORSE)]:
         rule, why = Criterion.NOTHING_IS_WORSE, f"Worse than in the night {last.folder.name}: {join_names(worse)}."
     elif compared.obstacle:
         rule, why = Criterion.COMPARABLE, f"Not comparable with the night {last.folder.name}: {compared.obstacle}."

@@ -33,8 +33,8 @@ Recheck = Callable[[Round, float | None], Finding]
 
 def bounds_a_time(promise: Promise) -> bool:
     """Return whether a promise's bound is a time. A time of 0 is not: it means that no operation may fail."""
-    its_checker = get_checker(promise.checker)
-    return bool(promise.bound) and its_checker.TIMING and its_checker.kind is not Kind.FAILURES
+    checker = get_checker(promise.checker)
+    return bool(promise.bound) and checker.TIMING and checker.kind is not Kind.FAILURES
 
 
 def spans_where_speed_mattered(recorded: Round, kind: Kind, finding: Finding) -> list[Span]:
@@ -68,45 +68,44 @@ def spans_where_speed_mattered(recorded: Round, kind: Kind, finding: Finding) ->
 
 
 def judge_with_allowance(
-    recorded: Round, promise: Promise, finding: Finding, check: Recheck, mattered: list[Span]
+    recorded: Round, promise: Promise, finding: Finding, recheck: Recheck, critical_spans: list[Span]
 ) -> Finding:
-    """Return the finding with a slow machine's allowance. `mattered` comes from `spans_where_speed_mattered`."""
-    its_checker = get_checker(promise.checker)
-    slow = slow_stretches(recorded)
-    factor = (
-        MAX_BOUND_FACTOR if ns_in_common(slow, mattered) else 1
-    )  # twice as much, if the machine was slow when it mattered
+    """Judge again, with a slow machine's allowance. `critical_spans` comes from `spans_where_speed_mattered`."""
+    checker = get_checker(promise.checker)
+    slow_spans = slow_stretches(recorded)
+    was_slow_when_it_mattered = ns_in_common(slow_spans, critical_spans) > 0
+    factor = MAX_BOUND_FACTOR if was_slow_when_it_mattered else 1
 
     # 1. Whether service returns at all does not depend on time.
-    if its_checker.kind is Kind.SERVICE:
+    if checker.kind is Kind.SERVICE:
         return finding
-    # 2. A leader that answers too late is replaced, so twice as many changes are allowed.
-    if its_checker.kind is Kind.LEADER_CHANGES:
-        return check(recorded, factor * (promise.bound or 0))
+    # 2. A leader that answers too late is replaced, so `factor` times as many changes are allowed.
+    if checker.kind is Kind.LEADER_CHANGES:
+        return recheck(recorded, factor * (promise.bound or 0))
     # 3. A bound on a time grows by as long as the machine was slow. That cannot help if the time never ended.
     if finding.verdict == "fail" and promise.bound and bounds_a_time(promise):
         if finding.measured is None:
             return finding
-        slow_ms = ns_to_ms(ns_in_common(slow_or_stalled_spans(recorded), mattered))
-        return check(recorded, extended_bound_ms(promise.bound, slow_ms))
+        slow_ms = ns_to_ms(ns_in_common(slow_or_stalled_spans(recorded), critical_spans))
+        return recheck(recorded, extended_bound_ms(promise.bound, slow_ms))
     # 4. Nothing is allowed if the round has no figure, and never returned to normal service.
     if finding.measured is None and not recorded.settings.get("normal_again"):
         return finding
-    # 5. Latency may rise twice as much. The wait for the failover has its own bound, so it is not excused here.
-    if its_checker.kind is Kind.LATENCY:
-        return its_checker.check(
-            timeouts.with_timeouts_excused(recorded, slow, except_outage=True), promise.bound, margin=factor
+    # 5. Latency may rise `factor` times as much. The wait for the failover has its own bound, and is not excused.
+    if checker.kind is Kind.LATENCY:
+        return checker.check(
+            timeouts.with_timeouts_excused(recorded, slow_spans, except_outage=True), promise.bound, margin=factor
         )
     # 6. Any other promise allows some timeouts.
-    return check(timeouts.with_timeouts_excused(recorded, slow), promise.bound)
+    return recheck(timeouts.with_timeouts_excused(recorded, slow_spans), promise.bound)
 
 
-def kept_with_unlimited_time(recorded: Round, promise: Promise, check: Recheck) -> bool:
+def kept_with_unlimited_time(recorded: Round, promise: Promise, recheck: Recheck) -> bool:
     """Return whether a broken promise would not be broken with unlimited time."""
-    its_checker = get_checker(promise.checker)
+    checker = get_checker(promise.checker)
     without_timeouts = timeouts.with_all_timeouts_excused(recorded)
-    if its_checker.kind is Kind.LATENCY:
-        finding = its_checker.check(without_timeouts, promise.bound, margin=inf)
+    if checker.kind is Kind.LATENCY:
+        finding = checker.check(without_timeouts, promise.bound, margin=inf)
     else:
-        finding = check(without_timeouts, inf if bounds_a_time(promise) else promise.bound)
+        finding = recheck(without_timeouts, inf if bounds_a_time(promise) else promise.bound)
     return finding.verdict != "fail"

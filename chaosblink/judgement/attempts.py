@@ -30,7 +30,7 @@ class RepeatCause(StrEnum):
 
 
 def rounds_to_repeat(
-    checked: Sequence[JudgedRound], strict: bool = False, slow_machine: bool = False
+    all_attempts: Sequence[JudgedRound], strict: bool = False, slow_machine: bool = False
 ) -> dict[int, RepeatCause]:
     """Return the planned rounds that need another attempt, each with the first cause that applies.
 
@@ -38,7 +38,7 @@ def rounds_to_repeat(
     """
     may_repeat_untimed = not (strict or slow_machine)
     repeats = {}
-    for number, attempts in _group_by_planned_round(checked).items():
+    for number, attempts in _group_by_planned_round(all_attempts).items():
         last_is_incomplete = "own_trouble" in attempts[-1].outline.settings
         if may_repeat_untimed and _is_left_untimed(attempts):
             repeats[number] = RepeatCause.UNTIMED
@@ -50,18 +50,18 @@ def rounds_to_repeat(
 
 
 def findings_that_count(
-    checked: Sequence[JudgedRound], promise: Promise
+    all_attempts: Sequence[JudgedRound], promise: Promise
 ) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
     """Return the findings that count, and the reason for each attempt that does not count, by its number.
 
     If our clients could have missed a breach, another attempt counts instead. If no attempt at a round counts, the
     last one is at best not timed. A timed attempt takes the place of one that the machine left untimed.
     """
-    by_round = _group_by_planned_round(checked)
+    by_round = _group_by_planned_round(all_attempts)
     findings = []
     not_counted = {}
-    for attempt in checked:
-        recorded = attempt.outline
+    for attempt in all_attempts:
+        outline = attempt.outline
         finding = attempt.findings[promise.id]
         attempts = by_round[_planned_number(attempt)]
         blind_spot = attempt.blind_spots.get(promise.id)
@@ -69,11 +69,11 @@ def findings_that_count(
         if blind_spot and all_are_blind and attempt is attempts[-1]:
             if finding.verdict == "pass":
                 finding = Finding("not timed", finding.measured, blind_spot)
-            findings.append((recorded, finding))
+            findings.append((outline, finding))
         elif why := blind_spot or _why_replaced(attempt, attempts, promise):
-            not_counted[str(recorded.number)] = why
+            not_counted[str(outline.number)] = why
         else:
-            findings.append((recorded, finding))
+            findings.append((outline, finding))
     return findings, not_counted
 
 
@@ -84,14 +84,14 @@ def numbers_not_counted(verdicts: Sequence[Verdict], rounds: Sequence[Round]) ->
     """
     if not (verdicts and any(each.settings.get("retimes") for each in rounds)):
         return superseded_round_numbers(rounds)
-    spoilt = {each.number for each in rounds if "own_trouble" in each.settings}
-    return spoilt | {int(number) for each in verdicts for number in each.not_counted}
+    incomplete = {each.number for each in rounds if "own_trouble" in each.settings}
+    return incomplete | {int(number) for each in verdicts for number in each.not_counted}
 
 
-def _group_by_planned_round(checked: Sequence[JudgedRound]) -> dict[int, list[JudgedRound]]:
+def _group_by_planned_round(all_attempts: Sequence[JudgedRound]) -> dict[int, list[JudgedRound]]:
     """Group the attempts by the number of their planned round."""
     grouped: dict[int, list[JudgedRound]] = {}
-    for each in checked:
+    for each in all_attempts:
         grouped.setdefault(_planned_number(each), []).append(each)
     return grouped
 
@@ -103,15 +103,15 @@ def _planned_number(attempt: JudgedRound) -> int:
 
 def _has_blind_spot(attempts: Sequence[JudgedRound]) -> bool:
     """Return whether a promise could have been broken unseen in every attempt."""
-    return any(all(promise in each.blind_spots for each in attempts) for promise in attempts[-1].blind_spots)
+    return any(all(promise_id in each.blind_spots for each in attempts) for promise_id in attempts[-1].blind_spots)
 
 
 def _is_left_untimed(attempts: Sequence[JudgedRound]) -> bool:
     """Return whether a late time still needs a timed attempt, and no promise is broken."""
     if any(_promises_with_verdict(each, "fail") for each in attempts):
         return False
-    untimed_promises = [promise for each in attempts for promise in _promises_with_verdict(each, "not timed")]
-    return any(not _timed_replacements(attempts, promise) for promise in untimed_promises)
+    untimed_promises = [promise_id for each in attempts for promise_id in _promises_with_verdict(each, "not timed")]
+    return any(not _timed_replacements(attempts, promise_id) for promise_id in untimed_promises)
 
 
 def _why_replaced(attempt: JudgedRound, attempts: Sequence[JudgedRound], promise: Promise) -> str:
@@ -129,14 +129,14 @@ def _why_replaced(attempt: JudgedRound, attempts: Sequence[JudgedRound], promise
     return ""
 
 
-def _timed_replacements(attempts: Sequence[JudgedRound], promise: str) -> list[JudgedRound]:
+def _timed_replacements(attempts: Sequence[JudgedRound], promise_id: str) -> list[JudgedRound]:
     """Return the attempts that have timed a promise, if the round was repeated for being untimed."""
     if not any(each.outline.settings.get("retimes") for each in attempts):
         return []
-    seen = (each for each in attempts if promise not in each.blind_spots)
-    return [each for each in seen if each.findings[promise].verdict in ("pass", "fail")]
+    without_blind_spot = (each for each in attempts if promise_id not in each.blind_spots)
+    return [each for each in without_blind_spot if each.findings[promise_id].verdict in ("pass", "fail")]
 
 
 def _promises_with_verdict(attempt: JudgedRound, verdict: str) -> list[str]:
     """Return the ids of the promises on which an attempt got this verdict."""
-    return [promise for promise, finding in attempt.findings.items() if finding.verdict == verdict]
+    return [promise_id for promise_id, finding in attempt.findings.items() if finding.verdict == verdict]

@@ -1,4 +1,8 @@
-"""Finds the kept promises that could have been broken unseen, because our own clients stood still."""
+"""Finds the kept promises that could have been broken unseen, because our own clients stood still.
+
+A promise is a checker function with a bound, and `finding` is its result for one round (one injected fault). A checker
+with TIMING measures a time, or counts operations that failed.
+"""
 
 from __future__ import annotations
 

@@ -28,10 +28,10 @@ REMEDIES = {
 }
 
 
-def excuse_refused_requests(recorded: Round, finding: Finding, check: Callable[[Round], Finding]) -> Finding | None:
+def excuse_refused_requests(recorded: Round, finding: Finding, recheck: Callable[[Round], Finding]) -> Finding | None:
     """Return an unknown finding in place of one that would pass without such refusals; None if the finding stands.
 
-    `check` calls the finding's checker again.
+    `recheck` calls the finding's checker again.
     """
     if finding.verdict not in ("fail", "unknown") or recorded.t0 is None:
         return None
@@ -51,7 +51,7 @@ def excuse_refused_requests(recorded: Round, finding: Finding, check: Callable[[
         return None
 
     as_if_served = replace(recorded, excused=frozenset(op.id for op in refused))
-    if check(as_if_served).verdict != "pass":
+    if recheck(as_if_served).verdict != "pass":
         return None
     last = refused[-1]
     cause = f"the application refused {len(refused)} requests of {last.path}{errors_as_suffix(refused)}"

@@ -1,7 +1,7 @@
 """Finds the experiments that a promise applies to, by the tags and the method in their files.
 
-A promise is a release gate, and an experiment is a Chaos Toolkit file. A promise's key `applies_to` selects a *kind* of
-experiment, as in `{tags: [leader-returns], components: [vault]}`. A *method* is a list of steps that several
+A promise is a release gate, and an experiment is a Chaos Toolkit file. A promise's key `applies_to` holds a *selection*
+of experiments, as in `{tags: [leader-returns], components: [vault]}`. A *method* is a list of steps that several
 experiments share.
 """
 
@@ -70,26 +70,26 @@ def labels_in(folder: Path) -> dict[str, Labels]:
     return {name: _parse_labels(_text_however_damaged(file), file) for name, file in experiment_files(folder).items()}
 
 
-def matching_experiments(kind: Selection, experiments: Mapping[str, Labels]) -> list[str]:
-    """Return the names of the experiments of a kind. If it has no `tags` or `methods`, only its other keys filter."""
-    return [name for name, labels in experiments.items() if _is_selected(name, labels, kind)]
+def matching_experiments(selection: Selection, experiments: Mapping[str, Labels]) -> list[str]:
+    """Return the names of the selected experiments. Without `tags` and `methods`, only the other keys filter."""
+    return [name for name, labels in experiments.items() if _is_selected(name, labels, selection)]
 
 
-def _is_selected(name: str, labels: Labels, kind: Selection) -> bool:
-    if "tags" in kind or "methods" in kind:
-        has_a_tag = any(tag in labels.tags for tag in kind.get("tags", ()))
-        if not has_a_tag and labels.method not in kind.get("methods", ()):
+def _is_selected(name: str, labels: Labels, selection: Selection) -> bool:
+    if "tags" in selection or "methods" in selection:
+        has_a_tag = any(tag in labels.tags for tag in selection.get("tags", ()))
+        if not has_a_tag and labels.method not in selection.get("methods", ()):
             return False
-    if "components" in kind:
-        hits_a_component = bool(labels.tags) and labels.tags[0] in kind["components"]
+    if "components" in selection:
+        hits_a_component = bool(labels.tags) and labels.tags[0] in selection["components"]
         if not hits_a_component:
             return False
-    is_excepted = any(word == name or word in labels.tags for word in kind.get("except", ()))
+    is_excepted = any(word == name or word in labels.tags for word in selection.get("except", ()))
     return not is_excepted
 
 
-def selection_mistakes(kind: Selection, experiments: Mapping[str, Labels]) -> Iterator[str]:
-    """Yield a line for each word of a kind that fits no experiment, because a misspelt word would drop a promise."""
+def selection_mistakes(selection: Selection, experiments: Mapping[str, Labels]) -> Iterator[str]:
+    """Yield a line for each word that fits no experiment, because a misspelt word would drop a promise."""
     tags = {tag for each in experiments.values() for tag in each.tags}
     for key, what, known in (
         ("tags", "the tag", tags),
@@ -97,7 +97,7 @@ def selection_mistakes(kind: Selection, experiments: Mapping[str, Labels]) -> It
         ("components", "the first tag", {each.tags[0] for each in experiments.values() if each.tags}),
         ("except", "the name or tag", {*experiments, *tags}),
     ):
-        for word in kind.get(key, ()):
+        for word in selection.get(key, ()):
             if word not in known:
                 yield f"applies_to.{key}: no experiment has {what} {word}{did_you_mean(word, sorted(known))}"
 

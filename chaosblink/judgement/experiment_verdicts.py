@@ -1,4 +1,9 @@
-"""Judges one experiment: combines the findings on its rounds into one verdict for each promise."""
+"""Judges one experiment: combines the findings on its rounds into one verdict for each promise.
+
+A promise is a release gate: a checker function with a bound. An experiment injects the same fault in several rounds,
+and the checker returns a `Finding` for each. Every round must keep the promise, and missing data never counts as kept.
+`attempts` decides which rounds count if some were repeated.
+"""
 
 from __future__ import annotations
 
@@ -36,31 +41,31 @@ from chaosblink.recording.verdicts import (
 def judge_rounds(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[JudgedRound]:
     """Return the findings of each of an experiment's rounds."""
     applicable = _promises_for(run, experiment, promises)
-    allowed = _settings_limits(run, promises)
-    return [judge_round(each, applicable, allowed) for each in experiment.rounds]
+    settings_limits = _settings_limits(run, promises)
+    return [judge_round(each, applicable, settings_limits) for each in experiment.rounds]
 
 
 def judge_experiment(
-    run: Run, experiment: RunExperiment, promises: Sequence[Promise], checked: Sequence[JudgedRound] = ()
+    run: Run, experiment: RunExperiment, promises: Sequence[Promise], judged_rounds: Sequence[JudgedRound] = ()
 ) -> list[Verdict]:
     """Return the verdicts on one experiment that `read_run` has loaded, in the order of the promises.
 
     An experiment that no promise names is a user's own. It must keep the promises for every experiment, and those for
     users' experiments. A promise is skipped if it needs a file that the run's release did not record,
-    or arriving people that the run did not have. Pass `checked` if `judge_rounds` has already run.
+    or arriving people that the run did not have. Pass `judged_rounds` if `judge_rounds` has already run.
     """
     applicable = _promises_for(run, experiment, promises)
     if not applicable:
         return [cannot_be_judged(experiment.name, "none", f"promises.yaml holds no promise for {experiment.name}")]
-    checked = checked or judge_rounds(run, experiment, promises)
-    left_out = unbegun.why_not_begun([each.outline for each in checked])
-    begun = [each for each in checked if str(each.outline.number) not in left_out]
-    people_arrived_at_a_rate = any(each.outline.settings.get(LOCUST_RATE_KEY) for each in checked)
+    judged_rounds = judged_rounds or judge_rounds(run, experiment, promises)
+    why_not_begun = unbegun.why_not_begun([each.outline for each in judged_rounds])
+    begun = [each for each in judged_rounds if str(each.outline.number) not in why_not_begun]
+    people_arrived_at_a_rate = any(each.outline.settings.get(LOCUST_RATE_KEY) for each in judged_rounds)
     if not people_arrived_at_a_rate:  # Locust's users waited for each answer instead
         applicable = [promise for promise in applicable if ARRIVALS not in get_checker(promise.checker).NEEDS]
     verdicts = [_combine_findings(run, experiment, promise, begun) for promise in applicable]
-    if left_out:
-        why = f"only {len(begun)} of {len(checked)} rounds were run: {next(iter(left_out.values()))}"
+    if why_not_begun:
+        why = f"only {len(begun)} of {len(judged_rounds)} rounds were run: {next(iter(why_not_begun.values()))}"
         verdicts.append(
             Verdict.without_figures(experiment.name, unbegun.EVERY_ROUND_ID, unbegun.EVERY_ROUND_SENTENCE, UNKNOWN, why)
         )
@@ -105,9 +110,11 @@ class _RoundFinding(NamedTuple):
     finding: Finding
 
 
-def _combine_findings(run: Run, experiment: RunExperiment, promise: Promise, checked: Sequence[JudgedRound]) -> Verdict:
+def _combine_findings(
+    run: Run, experiment: RunExperiment, promise: Promise, judged_rounds: Sequence[JudgedRound]
+) -> Verdict:
     """Combine the findings of all rounds, including retries. The worst finding decides."""
-    pairs, not_counted = attempts.findings_that_count(checked, promise)
+    pairs, not_counted = attempts.findings_that_count(judged_rounds, promise)
     counted = [_RoundFinding(*pair) for pair in pairs]
     rounds = [each.round for each in counted]
     judgement, deciding = _worst_rounds(counted, promise)
@@ -126,7 +133,7 @@ def _combine_findings(run: Run, experiment: RunExperiment, promise: Promise, che
     configured = _configured_bound_ms(rounds, promise)
     component_under_fault = next((each.component for each in rounds if each.component), "unknown")
     evidence = [each.folder / name for each in rounds for name in (ROUND, *get_checker(promise.checker).NEEDS)]
-    worst_harm = harm.worst([each.harms[promise.id] for each in checked if promise.id in each.harms])
+    worst_harm = harm.worst([each.harms[promise.id] for each in judged_rounds if promise.id in each.harms])
     return Verdict(
         experiment=experiment.name,
         promise=promise.id,

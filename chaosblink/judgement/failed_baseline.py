@@ -1,7 +1,8 @@
 """Keeps a fault from being blamed for failures that the platform already had before it.
 
 The baseline is the service that each client got before the fault. It has failed if a client was down or had errors.
-`one_round` passes each finding through `excuse_earlier_failures`, with a function `check` that calls its checker again.
+`one_round` passes each finding through `excuse_earlier_failures`, with a function `recheck` that calls its checker
+again.
 """
 
 from __future__ import annotations
@@ -25,15 +26,17 @@ _MAX_GROWTH_OF_ERRORS = 2
 
 
 def excuse_earlier_failures(
-    recorded: Round, kind: Kind, finding: Finding, check: Callable[[Round], Finding]
+    recorded: Round, kind: Kind, finding: Finding, recheck: Callable[[Round], Finding]
 ) -> Finding:
     """Return unknown in place of a failure that a failed baseline explains. Any other failure only mentions it."""
     if finding.verdict != "fail" or kind not in _SERVICE_KINDS or recorded.t0 is None:
         return finding
-    begun = service.injection_start(recorded)
+    injected_at = service.injection_start(recorded)
     try:
         troubles = {
-            path: fact for path, client in recorded.clients.items() if (fact := _trouble_before_fault(client, begun))
+            path: fact
+            for path, client in recorded.clients.items()
+            if (fact := _trouble_before_fault(client, injected_at))
         }
     except (AttributeError, KeyError, TypeError, ValueError):  # other checkers report a file in an unexpected format
         return finding
@@ -44,37 +47,37 @@ def excuse_earlier_failures(
     judged_as_late = kind is not Kind.LATENCY and slow_stretches(recorded)
     if judged_as_late or not recorded.rules.failed_baseline_excuses:  # rounds of older releases lack this rule
         return finding.plus(FAILED_BASELINE)
-    excused = frozenset(op.id for path in troubles for op in _not_from_fault(recorded.clients[path], begun))
+    excused = frozenset(op.id for path in troubles for op in _not_from_fault(recorded.clients[path], injected_at))
     as_if_served = replace(recorded, excused=excused)
-    if check(as_if_served).verdict != "pass":
+    if recheck(as_if_served).verdict != "pass":
         return finding.plus(FAILED_BASELINE)
 
     def explanation(plain: bool) -> str:
         """Word the reason, either plainly for the report or with exact times for verdicts.json."""
         clients = join_names([fact.worded(plain) for fact in troubles.values()])
         where = "the servers' logs" if recorded.number <= 1 else "the servers' logs and the previous round"
-        step = f"look for the cause in {where}, then run again"
-        return f"{FAILED_BASELINE}, so this round cannot judge it: {clients}; {step}"
+        advice = f"look for the cause in {where}, then run again"
+        return f"{FAILED_BASELINE}, so this round cannot judge it: {clients}; {advice}"
 
     fact = Fact(What.NOTE, detail=explanation(plain=False), plain_detail=explanation(plain=True))
     return Finding.of("unknown", None, fact)
 
 
-def _trouble_before_fault(client: Client, begun: int) -> Fact | None:
-    """Return what was wrong with a client's service before the fault began at `begun` (ns)."""
-    return service.outage_before_fault(client, begun) or service.errors_in_last_window(
-        service.client_until(client, begun)
+def _trouble_before_fault(client: Client, injected_at: int) -> Fact | None:
+    """Return what was wrong with a client's service before the fault began at `injected_at` (ns)."""
+    return service.outage_before_fault(client, injected_at) or service.errors_in_last_window(
+        service.client_until(client, injected_at)
     )
 
 
-def _not_from_fault(client: Client, begun: int) -> Iterator[Operation]:
+def _not_from_fault(client: Client, injected_at: int) -> Iterator[Operation]:
     """Yield the bad operations before the fault, and later ones if the same errors went on at about the same rate."""
-    before = service.client_until(client, begun)
+    before = service.client_until(client, injected_at)
     yield from (op for op in before.operations if op.outcome != "ok")
     if service.errors_in_last_window(before):
         window = last_window(before.operations)
         reasons = [op.reason for op in window if op.outcome != "ok"]
-        after = [op for op in client.operations if op.end > begun]
+        after = [op for op in client.operations if op.end > injected_at]
         same_errors = [op for op in after if op.outcome != "ok" and op.reason in reasons]
         tolerated_share = min(1, _MAX_GROWTH_OF_ERRORS * len(reasons) / len(window))
         if len(same_errors) < len(after) * tolerated_share:

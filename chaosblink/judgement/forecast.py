@@ -37,13 +37,13 @@ def forecasts(results: Sequence[RuleResult]) -> list[Forecast]:
 def _forecast(store: str, results: list[RuleResult]) -> Forecast:
     """Return the forecast for one store from the results of its rules."""
     leaders = dict.fromkeys(name for each in results for name in each.leaders)
-    dies = f"If {' or '.join(leaders) or 'the leader of ' + store} dies"
-    not_known = f"{dies}, it is not known whether a server takes over."
+    if_leader_dies = f"If {' or '.join(leaders) or 'the leader of ' + store} dies"
+    not_known = f"{if_leader_dies}, it is not known whether a server takes over."
 
     # 1. A step before the successor's first commit fails.
     blocking = sorted((each for each in results if each.blocks), key=lambda each: each.step or 0)
     if blocking and (blocking[0].step or 0) < Step.COMMIT:
-        return Forecast(store, FAILS, f"{dies}, no server is sure to take over.")
+        return Forecast(store, FAILS, f"{if_leader_dies}, no server is sure to take over.")
 
     # 2. The rules name no successor for certain.
     vital = [each for each in results if each.is_vital]
@@ -53,7 +53,7 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
     cannot_commit = any(each.is_vital for each in blocking)
     if unanswered or not successors:
         if cannot_commit:
-            return Forecast(store, FAILS, f"{dies}, a server may take over, but {blocking[0].effect}.")
+            return Forecast(store, FAILS, f"{if_leader_dies}, a server may take over, but {blocking[0].effect}.")
         return Forecast(store, UNKNOWN, not_known, is_waived=not unanswered and bool(turned_off))
 
     # 3. A rule that belongs to no step has failed, and it could not check a condition.

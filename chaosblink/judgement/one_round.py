@@ -46,36 +46,36 @@ class JudgedRound:
     """The findings of one round. Its recordings are dropped to save memory."""
 
     outline: Round
+    """The round without its recordings."""
     findings: dict[str, Finding]
+    """By the id of the promise, as are the next two."""
     blind_spots: dict[str, str]
     """For each promise that could have been broken unseen, how our clients stood still, sent too little or died."""
     harms: dict[str, harm.Harm | None]
-    """The harm of each promise that was not kept."""
+    """For each promise that was not kept, the size of the failure as a time, which a waiver can limit."""
 
 
-def judge_round(recorded: Round, promises: Sequence[Promise], allowed: SettingsLimits) -> JudgedRound:
+def judge_round(recorded: Round, promises: Sequence[Promise], settings_limits: SettingsLimits) -> JudgedRound:
     """Judge one round by each of these promises."""
     findings: dict[str, Finding] = {}
     blind_spots: dict[str, str] = {}
-    too_little_load = load_shortfall_if_readable(recorded)
-    trouble = recorded.settings.get("own_trouble")  # one of our recorders died, or our disk was full
+    load_shortfall = load_shortfall_if_readable(recorded)
+    recording_trouble = recorded.settings.get("own_trouble")  # one of our recorders died, or our disk was full
     for promise in promises:
         bounded = replace(promise, bound=_effective_bound(recorded, promise))
-        check = partial(judge_promise, promise=bounded, allowed=allowed)
-        if not trouble:
-            finding = check(recorded)
-            blind_spot = describe_blind_spot(recorded, bounded, finding)
-            if not blind_spot and too_little_load and _rests_on_load(promise, finding):
-                blind_spot = too_little_load
-            if blind_spot:
-                blind_spots[promise.id] = blind_spot
-        elif failure := own_trouble.proven_failure(recorded, trouble, get_checker(promise.checker), check):
+        judge = partial(judge_promise, promise=bounded, settings_limits=settings_limits)
+        if not recording_trouble:
+            finding = judge(recorded)
+            if stall := describe_blind_spot(recorded, bounded, finding):
+                blind_spots[promise.id] = stall
+            elif load_shortfall and _rests_on_load(promise, finding):
+                blind_spots[promise.id] = load_shortfall
+        elif failure := own_trouble.proven_failure(recorded, recording_trouble, get_checker(promise.checker), judge):
             finding = failure
         else:
-            finding = unknown(trouble["why"])
-            blind_spots[promise.id] = trouble["why"]
+            finding = unknown(recording_trouble["why"])
+            blind_spots[promise.id] = recording_trouble["why"]
         findings[promise.id] = finding
-
     not_kept = [each for each in promises if findings[each.id].verdict not in ("pass", "not run")]
     harms = {each.id: harm.measure(recorded, each, findings[each.id]) for each in not_kept}
     return JudgedRound(recorded.outline(), findings, blind_spots, harms)
@@ -96,32 +96,32 @@ def _rests_on_load(promise: Promise, finding: Finding) -> bool:
     return [fact.what for fact in finding.facts] == [What.TOO_LITTLE_LOAD]
 
 
-def judge_promise(recorded: Round, promise: Promise, allowed: SettingsLimits) -> Finding:
+def judge_promise(recorded: Round, promise: Promise, settings_limits: SettingsLimits) -> Finding:
     """Apply a promise's checker to a round, and then the rules that may excuse a failure."""
 
     def check(other: Round, bound: float | None = promise.bound) -> Finding:
         return _call_checker(other, promise, bound)
 
-    if early := recorded.settings.get("ended_early"):
-        return unknown(f"ended early: {early}")
+    if why_ended_early := recorded.settings.get("ended_early"):
+        return unknown(f"ended early: {why_ended_early}")
     finding = check(recorded)
-    if unseen := out_of_sight.finding_if_out_of_sight(recorded, promise, finding):
-        return unseen
-    if refused := client_errors.excuse_refused_requests(recorded, finding, check):
-        return refused
+    if out_of_sight_finding := out_of_sight.finding_if_out_of_sight(recorded, promise, finding):
+        return out_of_sight_finding
+    if refusal_finding := client_errors.excuse_refused_requests(recorded, finding, check):
+        return refusal_finding
 
-    its_checker = get_checker(promise.checker)
+    checker = get_checker(promise.checker)
     # A checker that compares experiments allows for a slow machine itself.
-    is_late = finding.verdict == "fail" and its_checker.TIMING and its_checker.kind is not Kind.COMPARISON
+    is_late = finding.verdict == "fail" and checker.TIMING and checker.kind is not Kind.COMPARISON
     if is_late:
         finding = replace(finding, only_late=kept_with_unlimited_time(recorded, promise, check))
-        if why := _why_late_on_any_machine(recorded, promise, finding, allowed):
+        if why := _why_late_on_any_machine(recorded, promise, finding, settings_limits):
             return finding.plus(why)
 
     if not recorded.rules.slow_stretches:  # older releases measured the machine's speed only before the fault
         return speed_before_fault.excuse_slow_machine(recorded, promise, finding, check) if is_late else finding
     finding = not_timed.excuse_slow_machine(recorded, promise, finding, check)
-    return failed_baseline.excuse_earlier_failures(recorded, its_checker.kind, finding, check)
+    return failed_baseline.excuse_earlier_failures(recorded, checker.kind, finding, check)
 
 
 def _call_checker(recorded: Round, promise: Promise, bound: float | None) -> Finding:
@@ -150,15 +150,17 @@ def _effective_bound(recorded: Round, promise: Promise) -> float | None:
     )
 
 
-def _why_late_on_any_machine(recorded: Round, promise: Promise, late: Finding, allowed: SettingsLimits) -> Fact | str:
-    """Return why a time would be late on any machine; empty if a faster machine might have kept the bound."""
+def _why_late_on_any_machine(
+    recorded: Round, promise: Promise, late: Finding, settings_limits: SettingsLimits
+) -> Fact | str | None:
+    """Return why a time would be late on any machine; None if a faster machine might have kept the bound."""
     # 1. The servers' live settings allow a longer outage than they may.
     configured = configured_outage_ms(recorded)
-    if (configured or 0) > allowed.get(recorded.component, inf):
+    if (configured or 0) > settings_limits.get(recorded.component, inf):
         return Fact(What.SETTINGS_ALLOW, ms=configured)
     bound = promise.bound
     if not bound or late.measured is None or get_checker(promise.checker).kind is not Kind.OUTAGE:
-        return ""
+        return None
     # 2. The failure detector alone takes as long as the bound.
     detection_ms = recorded.settings.get("detects_in_ms", 0)
     if bound <= detection_ms:
@@ -171,4 +173,4 @@ def _why_late_on_any_machine(recorded: Round, promise: Promise, late: Finding, a
     # 4. There was no failover, and the fault itself lasted as long as the bound.
     if bound <= fault_ms_without_successor(recorded) <= late.measured:
         return "no other server led before the experiment ended the fault"
-    return ""
+    return None

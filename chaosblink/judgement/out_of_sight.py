@@ -24,37 +24,37 @@ _CHECKERS_NEEDING_ALL_CLIENTS = ("normal_service", "recording", "total_outage")
 
 def finding_if_out_of_sight(recorded: Round, promise: Promise, finding: Finding) -> Finding | None:
     """Return the finding that replaces this one; None if it stands."""
-    unseen = recorded.settings.get("unseen")
-    if not unseen or promise.checker == "not_run":
+    unseen_stores = recorded.settings.get("unseen")
+    if not unseen_stores or promise.checker == "not_run":
         return None
-    its_checker = get_checker(promise.checker)
+    checker = get_checker(promise.checker)
     is_broken = finding.verdict == "fail"
-    locked_out = {component: entry["why"] for component, entry in unseen.items() if "errors" in entry}
+    locked_out = {component: entry["why"] for component, entry in unseen_stores.items() if "errors" in entry}
 
     # 1. The promise needs every server. A failure stands, unless it is only a late time.
     if promise.checker in _CHECKERS_NEEDING_ALL_SERVERS:
-        is_only_late = its_checker.TIMING and finding.measured is not None
+        is_only_late = checker.TIMING and finding.measured is not None
         if is_broken and not is_only_late:
             return None
-        return unknown("; ".join(entry["why"] for entry in unseen.values()))
+        return unknown("; ".join(entry["why"] for entry in unseen_stores.values()))
 
     # 2. The promise needs every client. A late time stands, and so does a failure that the other clients show too.
     if promise.checker in _CHECKERS_NEEDING_ALL_CLIENTS and locked_out:
-        if is_broken and (its_checker.TIMING or _judged_without(recorded, [*locked_out], promise).verdict == "fail"):
+        if is_broken and (checker.TIMING or _judged_without(recorded, [*locked_out], promise).verdict == "fail"):
             return None
         return unknown("; ".join(locked_out.values()))
 
     # 3. The promise is about one component. A failure stands.
-    if is_broken or promise.component not in unseen:
+    if is_broken or promise.component not in unseen_stores:
         return None
-    why = unseen[promise.component]["why"]
+    why = unseen_stores[promise.component]["why"]
     if promise.component in locked_out:
         return unknown(why)
-    if its_checker.kind is Kind.LOSS:
+    if checker.kind is Kind.LOSS:
         # Our clients still reach the data, so look for lost writes without demanding a read of every server.
-        finding = its_checker.check(recorded, promise.bound, **{**promise.arguments, "copies": {}})
+        finding = checker.check(recorded, promise.bound, **{**promise.arguments, "copies": {}})
         return finding.plus(Fact(What.WEAKER_EVIDENCE, detail=f", because {why}") if finding.verdict == "pass" else why)
-    return unknown(why) if its_checker.needs_servers else None
+    return unknown(why) if checker.needs_servers else None
 
 
 def _judged_without(recorded: Round, components: list[str], promise: Promise) -> Finding:

@@ -1,4 +1,9 @@
-"""Reads a file of promises into validated entries."""
+"""Reads a file of promises into validated entries.
+
+A promise is a release gate, such as "writes are back within 8 s": a checker function with a bound. An *entry* is a
+promise as a dictionary, before `promises` turns it into a `Promise`. With `like`, it inherits the keys of a *model*: an
+entry above it in the file, or one of the built-in entries, which are templates that suit every platform.
+"""
 
 from __future__ import annotations
 
@@ -63,6 +68,7 @@ class PromiseError(text_files.FileError):
 
 @cache
 def builtin_files() -> list[dict[str, Any]]:
+    """Return the content of the engine's own files of promises, and of each product's."""
     products = sorted(Path(__file__).parents[1].glob("products/*/promises.yaml"))
     own = [Path(__file__).with_name(name) for name in ("promises.yaml", "taken_away.yaml")]
     return [yaml_files.read_yaml(file) for file in (*own, *products)]
@@ -71,8 +77,8 @@ def builtin_files() -> list[dict[str, Any]]:
 def builtin_entries() -> list[dict[str, Any]]:
     """Return the entries that hold for every platform. They may have placeholders that a platform file fills in."""
     by_name: dict[str, dict[str, Any]] = {}
-    for file in builtin_files():
-        for entry in file.get("promises", ()):
+    for content in builtin_files():
+        for entry in content.get("promises", ()):
             model = by_name[entry["like"]] if "like" in entry else {}
             by_name[_name_of(entry)] = _with_inherited_keys(model, entry)
     return list(by_name.values())
@@ -83,26 +89,26 @@ def _name_of(entry: Mapping[str, Any]) -> str:
     return entry.get("name", entry["id"])
 
 
-def _with_inherited_keys(model: Mapping[str, Any], written: Mapping[str, Any]) -> dict[str, Any]:
+def _with_inherited_keys(model: Mapping[str, Any], entry: Mapping[str, Any]) -> dict[str, Any]:
     """Return an entry with the keys that it inherits through `like`."""
-    replaced_keys = {other for key in written for other in NOT_INHERITED_WITH.get(key, ())}
+    replaced_keys = {other for key in entry for other in NOT_INHERITED_WITH.get(key, ())}
     inherited = {key: value for key, value in model.items() if key not in replaced_keys}
-    return inherited | {key: value for key, value in written.items() if key not in ("like", "anywhere")}
+    return inherited | {key: value for key, value in entry.items() if key not in ("like", "anywhere")}
 
 
-def read_entries(path: Path) -> list[dict[str, Any]]:
+def read_entries(file: Path) -> list[dict[str, Any]]:
     """Return the entries of a file with all their keys; PromiseError for an invalid one."""
-    text = text_files.read_text(path)
+    text = text_files.read_text(file)
     if text not in _VALID_ENTRIES_BY_TEXT:
-        _VALID_ENTRIES_BY_TEXT[text] = _validate_file(yaml_files.parse_yaml(text, path), path)
+        _VALID_ENTRIES_BY_TEXT[text] = _validate_file(yaml_files.parse_yaml(text, file), file)
     return deepcopy(_VALID_ENTRIES_BY_TEXT[text])
 
 
-def _validate_file(content: Any, path: Path) -> list[dict[str, Any]]:
+def _validate_file(content: Any, file: Path) -> list[dict[str, Any]]:
     """Return a file's entries with their inherited keys; PromiseError for the first one that is invalid."""
     if not isinstance(content, dict) or not isinstance(content.get("promises"), list):
-        raise PromiseError(f"{path}: it has no list `promises`")
-    is_copy_in_a_run = path.name == PROMISES
+        raise PromiseError(f"{file}: it has no list `promises`")
+    is_copy_in_a_run = file.name == PROMISES
     valid: dict[str, dict[str, Any]] = {}
     models = {
         _name_of(entry): _without_placeholders(entry) for entry in builtin_entries()
@@ -113,27 +119,27 @@ def _validate_file(content: Any, path: Path) -> list[dict[str, Any]]:
             name = str(entry.get("id") or name)
             if _is_off(entry):
                 continue
-            inheriting = _with_inherited_keys(_model_for(entry, name, models, path), entry)
+            inheriting = _with_inherited_keys(_model_for(entry, name, models, file), entry)
             models[name] = inheriting
             entry = _defaults(inheriting, content.get("sources")) | inheriting
             if is_copy_in_a_run:
-                _check_installed(entry, path.parent)
+                _check_installed(entry, file.parent)
         if name in valid:
-            raise PromiseError(f"{path}: {name}: it is listed more than once")
+            raise PromiseError(f"{file}: {name}: it is listed more than once")
         if problem := next(_problems_of_entry(entry), ""):
-            raise PromiseError(f"{path}: {name}: {problem}")
+            raise PromiseError(f"{file}: {name}: {problem}")
         valid[name] = entry
     return list(valid.values())
 
 
-def _model_for(entry: dict[str, Any], name: str, models: dict[str, dict[str, Any]], path: Path) -> dict[str, Any]:
+def _model_for(entry: dict[str, Any], name: str, models: dict[str, dict[str, Any]], file: Path) -> dict[str, Any]:
     """Return the entry that this one inherits from: the one that `like` names or, lacking a checker, its namesake."""
     if "like" not in entry:
         return {} if "checker" in entry else models.get(name, {})
     like = str(entry["like"])
     if like not in models:
         unknown = f"neither the engine nor an entry above has {like}{did_you_mean(like, models)}"
-        raise PromiseError(f"{path}: {name}: like: {unknown}")
+        raise PromiseError(f"{file}: {name}: like: {unknown}")
     return models[like]
 
 
@@ -185,8 +191,8 @@ def _problems_of_entry(entry: Any) -> Iterator[str]:
     try:
         signature = inspect.signature(get_checker(name).judge)
         signature.bind(None, bound, **arguments)  # raises TypeError if they do not fit; None stands for the round
-        for path in arguments.get("paths", []):  # a client's route, which may hold only these placeholders
-            path.format(store="", component="", set="")
+        for client_path in arguments.get("paths", []):  # a client's route, which may hold only these placeholders
+            client_path.format(store="", component="", set="")
     except (UnknownChecker, TypeError) as error:
         yield f"checker {name}: {error}"
     except (AttributeError, LookupError, ValueError) as error:

@@ -1,15 +1,8 @@
-"""Reads and checks promises: the release gates, such as "writes are back within 8 s".
+"""Defines a promise, a release gate such as "writes are back within 8 s", and loads the promises of a file.
 
-A promise names a checker, gives it a bound, and applies to some experiments. An *entry* is a promise as a file has it.
-It may inherit keys from another entry with `like`, and select its experiments with `applies_to`. Entries come from
-three places:
-
-- The engine's own files hold templates that suit every platform (`builtin_entries`).
-- A platform's file holds its promises of today (`load`).
-- A run keeps a copy of those that it was first judged by (`store_promises_if_missing`, `promises_in_force`).
-
-A *run* is the folder of one test run. `report --promises FILE` *asks* for other promises, which then judge the run in
-place of its *own*. A run's *target* is where the platform ran: `local`, a Kubernetes cluster, or other hosts.
+A promise names a checker function, gives it a bound, and applies to some experiments. A file lists those by name, or
+selects them by their tags with `applies_to`. `promise_entries` parses and validates the file, and `run_promises` keeps
+a copy in each run. A run's *target* is where the platform ran: `local`, a Kubernetes cluster, or other hosts.
 """
 
 from __future__ import annotations
@@ -77,9 +70,9 @@ def _as_time(ms: float | None) -> str:
 
 def for_own_experiments() -> list[Promise]:
     """Return the extra promises for an experiment that no promise names."""
-    written = [entry for entry in builtin_entries() if entry["id"] == "own-steady-state"]
-    written += [entry for file in builtin_files() for entry in file.get("for_own_experiments", ())]
-    return [Promise(**{key: entry[key] for key in entry if key != "applies_to"}, experiments=[]) for entry in written]
+    entries = [entry for entry in builtin_entries() if entry["id"] == "own-steady-state"]
+    entries += [entry for file in builtin_files() for entry in file.get("for_own_experiments", ())]
+    return [Promise(**{key: entry[key] for key in entry if key != "applies_to"}, experiments=[]) for entry in entries]
 
 
 def load(path: Path | None = None) -> list[Promise]:
@@ -104,18 +97,18 @@ def read(path: Path) -> list[Promise]:
 
 
 def resolve_experiments(
-    written: list[dict[str, Any]], path: Path, known: Mapping[str, experiment_selection.Labels] | None
+    entries: list[dict[str, Any]], path: Path, known: Mapping[str, experiment_selection.Labels] | None
 ) -> list[Promise]:
     """Return the promises of a file, with each `applies_to` replaced by the names of experiments.
 
     `known` has the tags and method of each experiment that exists. With None, an entry may name any experiment.
     """
     labels = known or {}
-    if known is None and any("applies_to" in entry for entry in written):
+    if known is None and any("applies_to" in entry for entry in entries):
         labels = experiment_selection.labels_in(EXPERIMENTS_FOLDER)
 
     for_every_experiment = []
-    for entry in written:
+    for entry in entries:
         selection = entry.pop("applies_to", None)
         named = entry.get("experiments", [])
         missing = [name for name in named if known is not None and name not in known]
@@ -133,9 +126,9 @@ def resolve_experiments(
         entry["experiments"] = named
 
     # `every` means each experiment that another promise names or selects, so it is resolved last.
-    promised = sorted({name for entry in written for name in entry["experiments"]})
+    promised = sorted({name for entry in entries for name in entry["experiments"]})
     for entry in for_every_experiment:
         entry["experiments"] = list(promised)
-    if unused := [entry["id"] for entry in written if not entry["experiments"]]:
+    if unused := [entry["id"] for entry in entries if not entry["experiments"]]:
         raise PromiseError(f"{path}: {unused[0]}: it applies to no experiment; change `applies_to` or remove it")
-    return [Promise(**entry) for entry in written]
+    return [Promise(**entry) for entry in entries]

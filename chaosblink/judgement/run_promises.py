@@ -1,4 +1,9 @@
-"""Decides which promises judge a run, and keeps a copy of them in its folder."""
+"""Decides which promises judge a run, and keeps a copy of them in its folder.
+
+A promise is a release gate, such as "writes are back within 8 s". `promises.load()` returns those of today. A run keeps
+its *own* copy, so that a later change to a bound leaves its verdicts alone. `report --promises FILE` *asks* for other
+promises, which then judge the run in place of its own. A run's target is where the platform ran, such as `local`.
+"""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
 Such a round has no samples of the machine during its fault. The bound grows by the factor by which the machine was
 slow, plus the time for which our own clients stood still. A time within that bound is not timed, rather than broken.
 
-Only older releases recorded such rounds. `late` is a failed finding about a time, and `check` calls its checker again
+Only older releases recorded such rounds. `late` is a failed finding about a time, and `recheck` calls its checker again
 with another round and bound. t0 is the moment at which the fault took effect.
 """
 
@@ -27,24 +27,24 @@ MAX_FACTOR = 3.0
 """However slow a machine is, it extends a bound to at most this multiple."""
 
 
-def excuse_slow_machine(recorded: Round, promise: Promise, late: Finding, check: Recheck) -> Finding:
+def excuse_slow_machine(recorded: Round, promise: Promise, late: Finding, recheck: Recheck) -> Finding:
     """Return a late finding as not timed if the machine explains it, and otherwise as a failure."""
-    factor, machine_load = machine_factor(recorded)
+    factor, machine_state_text = machine_factor(recorded)
     bound = promise.bound
     if bound is None or late.measured is None:  # without a figure, service never returned
         return late
     stalled = stalled_ms(recorded, late.measured if bound else inf)
     stall = f"our clients stood still for {stalled:g} ms" if stalled else ""
-    reasons = " and ".join(reason for reason in (machine_load, stall) if reason)
+    reasons = " and ".join(reason for reason in (machine_state_text, stall) if reason)
     if not reasons:
         return late
 
     if bound:
         extended_bound = bound * factor + stalled
-        with_allowance = check(recorded, extended_bound)
+        with_allowance = recheck(recorded, extended_bound)
         explained = f"up to {extended_bound:.0f} {promise.unit}"
     else:  # a bound of 0 counts failed operations, so we extend each operation's time limit instead
-        with_allowance = check(with_slowdown_excused(recorded, factor), 0)
+        with_allowance = recheck(with_slowdown_excused(recorded, factor), 0)
         explained = "one moment of missed deadlines"
     if with_allowance.verdict != "pass":
         return late.plus(Fact(What.NO_EXCUSE, detail=reasons))
@@ -54,8 +54,8 @@ def excuse_slow_machine(recorded: Round, promise: Promise, late: Finding, check:
 
 def machine_factor(recorded: Round) -> tuple[float, str]:
     """Return the factor by which the machine extends a bound, and why. A time within it is not timed, not broken."""
-    load = machine.machine_state(recorded)
-    return (_factor(load), str(load)) if load else (1.0, "")
+    state = machine.machine_state(recorded)
+    return (_factor(state), str(state)) if state else (1.0, "")
 
 
 def with_slowdown_excused(recorded: Round, factor: float) -> Round:
@@ -95,8 +95,8 @@ def stalled_ms(recorded: Round, outage_ms: float) -> float:
     return ns_to_ms(ns_covered_by(client_stalls(recorded), t0, t0 + outage_ms * 1e6))
 
 
-def _factor(load: machine.MachineState) -> float:
+def _factor(state: machine.MachineState) -> float:
     """Return the factor by which the machine extends promised times, 1 to MAX_FACTOR."""
-    times_slower_than_reference = max(1.0, load.pace or 1.0)
-    cpu_left_by_other_programs = max(1 - load.others, 1 / MAX_FACTOR)
+    times_slower_than_reference = max(1.0, state.pace or 1.0)
+    cpu_left_by_other_programs = max(1 - state.others, 1 / MAX_FACTOR)
     return min(MAX_FACTOR, times_slower_than_reference / cpu_left_by_other_programs)

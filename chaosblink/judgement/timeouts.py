@@ -27,9 +27,9 @@ MAX_EXCUSED_NS = 10_000_000_000
 
 
 def with_timeouts_excused(
-    recorded: Round, slow: list[Span], most_ns: float = MAX_EXCUSED_NS, except_outage: bool = False
+    recorded: Round, slow_spans: list[Span], most_ns: float = MAX_EXCUSED_NS, except_outage: bool = False
 ) -> Round:
-    """Excuse the timeouts while the machine was `slow` or our clients stood still, up to `most_ns` for each client.
+    """Excuse the timeouts in `slow_spans`, or while our clients stood still, up to `most_ns` for each client.
 
     With `except_outage`, operations between t0 and the client's recovery stay bad.
     """
@@ -40,7 +40,7 @@ def with_timeouts_excused(
         half_limit_ns = client.limit_ms * 1e6 / 2
         bad = [op for op in client.operations if op.outcome != "ok"]
         explained = [
-            op for op in bad if _touches(slow, op) or ns_covered_by(stalled, op.start, op.end) >= half_limit_ns
+            op for op in bad if _touches(slow_spans, op) or ns_covered_by(stalled, op.start, op.end) >= half_limit_ns
         ]
         if except_outage and (recovered_at := outage_of(client, recorded.fault_at).failures.recovered_at):
             explained = [op for op in explained if op.end < recorded.fault_at or op.start > recovered_at]
@@ -63,7 +63,7 @@ def with_all_timeouts_excused(recorded: Round) -> Round:
     return with_timeouts_excused(recorded, [(0, sys.maxsize)], most_ns=inf)
 
 
-def _close_to_timeouts(recorded: Round, timeouts: list[Operation], prompt: list[Operation]) -> list[Operation]:
+def _close_to_timeouts(recorded: Round, timeouts: list[Operation], prompt_errors: list[Operation]) -> list[Operation]:
     """Return the prompt errors that came during a timeout, or up to 3 s after it.
 
     The clients of the store under fault wait for its failover on any machine, so that wait excuses no other client.
@@ -88,4 +88,4 @@ def _close_to_timeouts(recorded: Round, timeouts: list[Operation], prompt: list[
         uses_store_under_fault = op.path in served_again_at
         return _touches(around_any_timeout if uses_store_under_fault else around_other_timeouts, op)
 
-    return [op for op in prompt if is_excused(op)]
+    return [op for op in prompt_errors if is_excused(op)]

@@ -1,11 +1,11 @@
-"""Judges a run by its promises: combines the checkers' findings on each round into one verdict for each promise.
+"""Judges a whole run, and stores and reads its verdicts.
 
-Every round must keep a promise, and missing data never counts as kept. The results of conformance tests and of the
-user's own tests join these verdicts. Once a failure is stored, judging the run again cannot remove it.
+There is one verdict for each promise (a release gate) in each experiment; `experiment_verdicts` makes those. The
+results of conformance tests and of the user's own tests join them. Once a failure is stored, judging the run again
+cannot remove it.
 
-A promise is a release gate: a checker with a bound. A round is one injected fault, and an experiment has several. A run
-keeps a copy of its *own* promises. The user may *ask* for others with `report --promises`; the failures that these
-judge differently are then *overruled*, and stored in a file of their own.
+A run keeps a copy of its *own* promises. The user may *ask* for others with `report --promises`. The failures that
+these judge differently are then *overruled*, and stored in a file of their own.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ from chaosblink.recording.verdicts import (
 from chaosblink.system import text_files
 
 TIMING_REPEATS = 2
-"""How often a round is repeated at most."""
+"""How often a run repeats a round at most, if it could not be judged."""
 MACHINE_CARRIES_ID = "machine-carries-the-platform"
 """The id of the verdict on a run that a slow machine has stopped early."""
 EVIDENCE_COMPLETE_ID = "evidence-is-complete"
@@ -58,14 +58,14 @@ def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | 
     """
     promised = run_promises.promises_in_force(run) if promises is None else promises
     recorded = recorded or read_run(run)
-    unplanned = recorded.problems.get(PLAN)
-    verdicts = [cannot_be_judged("", "plan", f"{unplanned}: planned rounds may be missing")] if unplanned else []
+    plan_problem = recorded.problems.get(PLAN)
+    verdicts = [cannot_be_judged("", "plan", f"{plan_problem}: planned rounds may be missing")] if plan_problem else []
     verdicts += _lost_evidence(recorded)
     for experiment in recorded.experiments:
         verdicts += judge_experiment(recorded, experiment, promised)
-    of_conformance = _conformance_verdicts(run)
-    of_tests = [_verdict_of_own_test(test, verdicts) for test in own_tests.read(run)]
-    verdicts += of_conformance + of_tests
+    conformance_verdicts = _conformance_verdicts(run)
+    test_verdicts = [_verdict_of_own_test(test, verdicts) for test in own_tests.read(run)]
+    verdicts += conformance_verdicts + test_verdicts
     if why := recorded.plan.get("stopped"):
         sentence = "This machine can carry the platform"
         verdicts.append(Verdict.without_figures("", MACHINE_CARRIES_ID, sentence, NOT_TIMED, str(why)))
@@ -89,13 +89,13 @@ def raise_if_evidence_lost(run: Path) -> None:
         raise text_files.FileError(f"{run}: {join_names(lost)}; {inventory.REMEDY}")
 
 
-def _verdict_of_own_test(test: own_tests.Result, promised: list[Verdict]) -> Verdict:
+def _verdict_of_own_test(test: own_tests.Result, promise_verdicts: list[Verdict]) -> Verdict:
     """Return the verdict on one of the user's tests. One that only repeats a promise shares that promise's fate."""
     verdict = Verdict.without_figures(test.experiment, test.name, f"{test.name} passes", test.result, test.message)
     verdict = replace(verdict, component=OWN_TESTS_LABEL, seconds=test.seconds)
     if not test.follows_promises:
         return verdict
-    of_its_experiment = {each.verdict for each in promised if each.experiment == test.experiment}
+    of_its_experiment = {each.verdict for each in promise_verdicts if each.experiment == test.experiment}
     if test.result in of_its_experiment:
         return replace(verdict, measured=Measured(follows_promises=True))
     if UNKNOWN in of_its_experiment:  # a test also fails if its promise lacks evidence
@@ -159,14 +159,14 @@ def _merge_with_own(
 
     Return the verdicts that count, and those that are overruled. Lost data cannot be overruled.
     """
-    about_data = {promise.id for promise in own if data_damage.finds_data_damage(promise.checker)}
+    data_promise_ids = {promise.id for promise in own if data_damage.finds_data_damage(promise.checker)}
     counting = {_key(each): each for each in by_asked}
     overruled = []
     for verdict in by_own:
         if verdict.verdict not in NOT_KEPT:
             continue
         asked = counting.get(_key(verdict))
-        if verdict.verdict == FAIL and verdict.promise in about_data:
+        if verdict.verdict == FAIL and verdict.promise in data_promise_ids:
             counting[_key(verdict)] = verdict
         elif not asked or (asked.verdict, asked.measured) != (verdict.verdict, verdict.measured):
             overruled.append(verdict)

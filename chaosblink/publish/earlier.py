@@ -133,7 +133,9 @@ class EarlierRuns:
         if not self.baseline:
             return
         compared = compare(self.baseline, with_baseline_outage_rule(self.baseline, own, folder))
-        regression = comparison_answer.describe_regressions(compared) if compared.of(WORSE) else self._drift(own)
+        regression = (
+            comparison_answer.describe_regressions(compared) if compared.changes_with(WORSE) else self._drift(own)
+        )
         if regression:
             why = regression + (f" {_HOW_TO_ACCEPT}" if self.gate else "")
             circumstances.add_failure(folder, RunFailure(NOT_WORSE_ID, _NOT_WORSE_SENTENCE, why, verdict="fail"))

@@ -52,7 +52,7 @@ class Client:
     excused: Collection[str] = ()
     """The ids of operations that count as good, whatever happened to them."""
     outages: dict[int, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
-    """The cache of `checkers.outage.outage_of`, by the time from which the outage counts."""
+    """The cache of `checkers.client_outage.outage_of`, by the time from which the outage counts."""
 
     @property
     def is_prober(self) -> bool:
@@ -71,10 +71,10 @@ class Client:
 
     def by_request(self) -> dict[str, list[Operation]]:
         """Return the operations by their kind of request; most clients have one kind, without a name."""
-        kinds: dict[str, list[Operation]] = {}
+        by_request: dict[str, list[Operation]] = {}
         for op in self.operations:
-            kinds.setdefault(op.request, []).append(op)
-        return kinds
+            by_request.setdefault(op.request, []).append(op)
+        return by_request
 
 
 def build_clients(
@@ -90,18 +90,18 @@ def build_clients(
     `requests` are Locust's, and `arrives` says whether its people arrive at a rate. Operations whose id is in `excused`
     count as good.
     """
-    probed = group_by_path(probes)
-    all_paths = dict.fromkeys([*paths, *probed])
-    clients = [_prober_client(path, probed.get(path, []), paths.get(path, {})) for path in all_paths]
+    probes_by_path = group_by_path(probes)
+    all_paths = dict.fromkeys([*paths, *probes_by_path])
+    clients = [_prober_client(path, probes_by_path.get(path, []), paths.get(path, {})) for path in all_paths]
     clients += [each for each in _stock_clients(stock) if not each.path.endswith(UNUSED_LIBRARY_SUFFIX)]
 
-    load = (
+    locust_operations = (
         each if isinstance(each, Operation) else locust_request_as_operation(number, each)
         for number, each in enumerate(requests)
     )
     login_interval_ms = 0 if arrives else paths.get("login", {}).get("interval_ms", 0)
     pause_ms = max(LOCUST_PAUSE_MS, PAUSE_IN_LOGIN_INTERVALS * login_interval_ms)
-    for path, operations in group_by_path(load).items():
+    for path, operations in group_by_path(locust_operations).items():
         clients.append(Client(path, operations, REQUEST_LIMIT_MS, pause_ms=pause_ms, arrives=arrives))
     return {client.path: _with_limit_applied(client, excused) for client in clients}
 
@@ -127,12 +127,12 @@ def group_by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]
     return paths
 
 
-def _prober_client(path: str, operations: list[Operation], stated: Mapping[str, Any]) -> Client:
-    """Return the client of a path with the settings that round.json has `stated` for it."""
-    limit_ms = stated.get("limit_ms") or stated.get("deadline_ms") or inf
+def _prober_client(path: str, operations: list[Operation], path_settings: Mapping[str, Any]) -> Client:
+    """Return the client of a path with its settings from round.json."""
+    limit_ms = path_settings.get("limit_ms") or path_settings.get("deadline_ms") or inf
     if path == USER_LOCUSTFILE_PATH:  # it is recorded among the probers, but waits for each answer
         return Client(path, operations, limit_ms, pause_ms=OWN_PAUSE_MS)
-    return Client(path, operations, limit_ms, interval_ms=stated.get("interval_ms", 0))
+    return Client(path, operations, limit_ms, interval_ms=path_settings.get("interval_ms", 0))
 
 
 def locust_request_as_operation(number: int, request: Mapping[str, Any]) -> Operation:

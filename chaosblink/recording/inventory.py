@@ -44,9 +44,8 @@ class _Inventory(msgspec.Struct):
 
 def describe_losses(run: Path) -> list[str]:
     """Return a clause for each file or round that is missing or cut short; FileError if the list is damaged."""
-    return list(
-        dict.fromkeys(why for name, had in _read_inventory(run).items() if (why := _describe_loss(run, name, had)))
-    )
+    clauses = (_describe_loss(run, name, entries_then) for name, entries_then in _read_inventory(run).items())
+    return list(dict.fromkeys(filter(None, clauses)))
 
 
 def raise_if_lost(run: Path, name: str) -> None:
@@ -57,10 +56,10 @@ def raise_if_lost(run: Path, name: str) -> None:
 
 def add_present_files(run: Path) -> None:
     """Add the files that the folder holds now."""
-    listed = _read_inventory(run)
+    counts = _read_inventory(run)
     for name, count in _count_present_files(run).items():
-        listed[name] = max(count, listed.get(name, 0))
-    _write(run, listed)
+        counts[name] = max(count, counts.get(name, 0))
+    _write(run, counts)
 
 
 def reset_to_present_files(run: Path) -> None:
@@ -68,14 +67,14 @@ def reset_to_present_files(run: Path) -> None:
     _write(run, _count_present_files(run))
 
 
-def _describe_loss(run: Path, name: str, had: int) -> str:
-    """Say what is lost of a file that `had` so many entries; empty if nothing is."""
+def _describe_loss(run: Path, name: str, entries_then: int) -> str:
+    """Say what is lost of a file that once had `entries_then` entries; empty if nothing is."""
     file = run / name
     if not file.is_file():
         missing = name if file.parent.is_dir() else PurePath(name).parent  # a whole round is named only once
         return f"{missing} is missing"
-    has = _count_entries(file)
-    return f"{name} is cut short, with {has} of {had} entries" if has < had else ""
+    entries_now = _count_entries(file)
+    return f"{name} is cut short, with {entries_now} of {entries_then} entries" if entries_now < entries_then else ""
 
 
 def _count_present_files(run: Path) -> dict[str, int]:
@@ -99,12 +98,12 @@ def _read_inventory(run: Path) -> dict[str, int]:
         stored = read_object(run / INVENTORY, {})
         text_files.check_format(stored, run / INVENTORY)
         try:
-            listed = msgspec.convert(stored, _Inventory).files
+            counts = msgspec.convert(stored, _Inventory).files
         except msgspec.ValidationError:
             raise text_files.FileError(f"{run / INVENTORY} is damaged; {REMEDY}") from None
     else:
-        listed = _files_behind_verdicts(run)
-    return {name: count for name, count in listed.items() if _is_evidence(PurePath(name))}
+        counts = _files_behind_verdicts(run)
+    return {name: count for name, count in counts.items() if _is_evidence(PurePath(name))}
 
 
 def _is_evidence(name: PurePath) -> bool:

@@ -87,9 +87,9 @@ def _discount_blind_spots(recorded: Round) -> None:
         recorded.patient = unseen.discount_bypassing_writes(recorded.patient, unseen_stores, recorded.t0 or 0)
     if recorded.settings.get("own_trouble") or _history_is_cut_short(recorded):
         # Our history has gaps. An id that a server holds but the history lacks would wrongly look like a phantom write.
-        known = {op.id for op in recorded.all_writes}
+        written_ids = {op.id for op in recorded.all_writes}
         recorded.final_reads = [
-            replace(read, ids=[each for each in read.ids if each in known]) for read in recorded.final_reads
+            replace(read, ids=[each for each in read.ids if each in written_ids]) for read in recorded.final_reads
         ]
 
 

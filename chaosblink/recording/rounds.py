@@ -146,7 +146,7 @@ class Round:
 
     @property
     def fault_at(self) -> int:
-        """`t0` as an int, for checkers that list T0 among their needs."""
+        """`t0`, for callers that know it to be recorded, such as checkers that list T0 among their needs."""
         assert self.t0 is not None
         return self.t0
 
@@ -200,14 +200,14 @@ class Round:
             return None
         return min([int(until), *(event.at for event in self.fault_events("reverted"))])
 
-    def fault_events(self, event: str) -> list[Event]:
-        """Return fault events by name, in order of time."""
-        return [known for known in self.events if known.kind == "fault" and known.data.get("event") == event]
+    def fault_events(self, name: str) -> list[Event]:
+        """Return the faults' events of one name, such as `injecting`, `bitten` or `reverted`, in order of time."""
+        return [each for each in self.events if each.kind == "fault" and each.data.get("event") == name]
 
     def paths(self, focus: bool | None = None) -> list[str]:
         """Return the paths of round.json. `focus` selects those that the fault should (True) or should not affect."""
-        known = self.settings.get("paths", {})
-        return [name for name, path in known.items() if focus is None or bool(path.get("focus")) is focus]
+        facts_by_path = self.settings.get("paths", {})
+        return [path for path, facts in facts_by_path.items() if focus is None or bool(facts.get("focus")) is focus]
 
     def stores(self, which: str) -> list[str]:
         """Return the stores that this round's clients write to, selected by `which`.
@@ -217,17 +217,17 @@ class Round:
         """
         if which.startswith(USER_PATH_PREFIX):
             return [which] if which in map(store_of, self.paths()) else []
-        written = sorted(
+        written_to = sorted(
             {store_of(path) for path in self.paths() if path != "login" and not path.startswith(USER_PATH_PREFIX)}
         )
         if which == "all":
-            return written
+            return written_to
         if which == "under-fault":
-            return [store for store in written if store == self.store]
+            return [store for store in written_to if store == self.store]
         if which == "bystanders":
-            return [store for store in written if store != self.store]
+            return [store for store in written_to if store != self.store]
         products = which.split(",")
-        return [store for store in written if store.partition("-")[0] in products]
+        return [store for store in written_to if store.partition("-")[0] in products]
 
     def fill_placeholders(self, template: str) -> str:
         """Fill in `{store}`, `{component}` and `{set}` in a path of promises.yaml."""

@@ -36,15 +36,15 @@ def count_unverifiable_writes(applications: Iterable[Operation]) -> Counter[str]
 
 
 def merge_into_final_reads(
-    reads: list[FinalRead], stock_reads: list[FinalRead], wanted: list[Operation]
+    reads: list[FinalRead], stock_reads: list[FinalRead], to_verify: list[Operation]
 ) -> list[FinalRead]:
-    """Return the final reads, each extended by the `wanted` writes that its server holds.
+    """Return the final reads, each extended by the `to_verify` writes that its server holds.
 
     A read becomes incomplete if the stock clients' writes could not be read on its server.
     """
     by_server = {(read.store, read.instance): read for read in stock_reads}
     wanted_by_store: dict[str, set[str]] = {}
-    for op in wanted:
+    for op in to_verify:
         wanted_by_store.setdefault(store_of(op.path), set()).add(op.id)
 
     def with_stock(read: FinalRead) -> FinalRead:

@@ -1,4 +1,8 @@
-"""Reads and writes the files of a run that hold verdicts, and upgrades those of earlier releases."""
+"""Reads and writes the files of a run that hold verdicts, and upgrades those of earlier releases.
+
+Each file is a JSON list, whose *entries* are the stored form of a `Verdict`: the result of one promise (a release gate)
+or test. A verdict gives its reason twice: as a sentence (`why`), and as `facts` with fields.
+"""
 
 from __future__ import annotations
 
@@ -73,10 +77,10 @@ def _judgement_in(entry: Mapping[str, Any]) -> str:
 
 
 def _measured_from_json(entry: Mapping[str, Any]) -> Measured:
-    known: dict[str, Any] = {"n": None}
-    known |= {each.name: entry[each.name] for each in fields(Measured) if each.name in entry}
+    stored_fields: dict[str, Any] = {"n": None}
+    stored_fields |= {each.name: entry[each.name] for each in fields(Measured) if each.name in entry}
     harm = Harm(**entry["harm"]) if entry.get("harm") else None
-    return replace(Measured(**known), rounds=known.get("rounds") or [], harm=harm)
+    return replace(Measured(**stored_fields), rounds=stored_fields.get("rounds") or [], harm=harm)
 
 
 # These patterns match the wording of released versions, and must never change.
@@ -111,7 +115,8 @@ def read_raw_entries(file: Path) -> list[dict[str, Any]]:
         return []
 
 
-# `combine` copies entries as they are, so that an incomplete one fails the combined run as it failed its shard.
+# The rest is for `chaosblink combine`, which merges several runs. It copies entries as they are, so that an incomplete
+# one fails the combined run too.
 
 
 def keys_in(file: Path) -> list[str]:

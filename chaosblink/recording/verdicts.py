@@ -1,9 +1,10 @@
-"""Defines the verdict on one promise, and reads and writes the three files of a run that hold verdicts.
+"""Defines the verdict on one promise, which every output of a run is made from.
 
-A promise is a bound that the platform must keep, such as the longest outage. A round is one injection of a
-fault, and it is called an attempt if it was retried. A checker judges one promise in one round, and returns a `Finding`
-with facts: what it saw, as fields. `judgement.verdicts` combines the findings of all rounds into a `Verdict`, which
-every output then uses. Conformance tests and the user's own tests get a `Verdict` too.
+A promise is a bound that the platform must keep, such as the longest outage. A round is one injection of a fault, and
+it is called an attempt if it was retried. A checker function judges one promise in one round, and states what it saw as
+*facts*. The results of all rounds make up the `Verdict`. Conformance tests and the user's own tests get one too.
+
+The fields of these records are stored in verdicts.json (see `verdict_files`), so their names must not change.
 """
 
 from __future__ import annotations
@@ -36,9 +37,9 @@ DISPLAY_ORDER: tuple[str, ...] = (*NOT_KEPT, PASS, NOT_RUN)
 """The order in which readers need to see verdicts."""
 
 
-def worst_judgement(*words: str) -> str:
-    """Return the first of these words in DISPLAY_ORDER."""
-    return min(words, key=DISPLAY_ORDER.index, default=NOT_RUN)
+def worst_judgement(*judgements: str) -> str:
+    """Return the one of these judgements that comes first in DISPLAY_ORDER."""
+    return min(judgements, key=DISPLAY_ORDER.index, default=NOT_RUN)
 
 
 class ErrorCount(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -76,13 +77,13 @@ class StoredFact(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether it was parsed from the reason of a verdict without facts. Such a fact is not written back."""
 
     @classmethod
-    def from_json(cls, entry: Mapping[str, Any], number: int | None = None) -> StoredFact:
-        """Return the fact with these fields. `number` is its round, unless the entry has one."""
-        known: dict[str, Any] = {"round": number, "what": "note", "text": ""}
-        known |= {name: entry[name] for name in cls.__struct_fields__ if name in entry}
-        if known.get("errors"):
-            known["errors"] = msgspec.convert(known["errors"], list[ErrorCount])
-        return cls(**known)
+    def from_json(cls, entry: Mapping[str, Any], round_number: int | None = None) -> StoredFact:
+        """Return the fact with these fields. `round_number` is its round, unless the entry has one."""
+        stored_fields: dict[str, Any] = {"round": round_number, "what": "note", "text": ""}
+        stored_fields |= {name: entry[name] for name in cls.__struct_fields__ if name in entry}
+        if stored_fields.get("errors"):
+            stored_fields["errors"] = msgspec.convert(stored_fields["errors"], list[ErrorCount])
+        return cls(**stored_fields)
 
     def is_about(self, *kinds: Enum) -> bool:
         """Return whether it has one of these kinds, which are members of `What`."""

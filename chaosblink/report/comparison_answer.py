@@ -55,23 +55,23 @@ class ComparisonAnswer:
 
 def answer_comparison(compared: Comparison, *, partial: bool = False, few_rounds: bool = False) -> ComparisonAnswer:
     """Return the answer. `partial` accepts that experiments were left out, and `few_rounds` too few rounds."""
-    if compared.of(NEWLY_BROKEN, figure_change.WORSE):
+    if compared.changes_with(NEWLY_BROKEN, figure_change.WORSE):
         return ComparisonAnswer(WORSE, describe_regressions(compared))
     if unsure := cannot_tell_answer(compared, partial=partial, few_rounds=few_rounds):
         return unsure
     reason = f"no figure got worse {_since_baseline(compared)}"
-    if compared.of(TOO_FEW_ROUNDS):
+    if compared.changes_with(TOO_FEW_ROUNDS):
         reason += ", as far as so few rounds can show"
-    if better := compared.of(BETTER):
+    if better := compared.changes_with(BETTER):
         reason += f". {counted(len(better), 'figure')} got better"
     return ComparisonAnswer(NOT_WORSE, f"{reason}.")
 
 
 def describe_regressions(compared: Comparison) -> str:
     """Count what is worse, in one sentence."""
-    worse = compared.of(figure_change.WORSE)
+    worse = compared.changes_with(figure_change.WORSE)
     clauses = []
-    if broken := len(compared.of(NEWLY_BROKEN)):
+    if broken := len(compared.changes_with(NEWLY_BROKEN)):
         clauses.append(f"{counted(broken, 'promise')} broke")
     if figures := sum(change.new is not None for change in worse):
         clauses.append(f"{counted(figures, 'figure')} got worse")
@@ -88,19 +88,19 @@ def cannot_tell_answer(compared: Comparison, *, partial: bool, few_rounds: bool)
     if compared.refused:
         reason = f"this run cannot be compared with {baseline}, because {compared.refused}."
         return ComparisonAnswer(CANNOT_TELL, reason, "Choose another baseline.")
-    if unclear := compared.of(NOT_COMPARABLE):
+    if unclear := compared.changes_with(NOT_COMPARABLE):
         reason = f"{counted(len(unclear), 'figure')} cannot be compared with {baseline}."
         return ComparisonAnswer(CANNOT_TELL, reason, _how_to_compare(compared))
     if compared.left_out and not partial:
         reason = f"this run lacks {', '.join(compared.left_out)}, which {baseline} has."
         step = "Run all of them, or accept the gap by naming the run's experiments or with `compare --partial`."
         return ComparisonAnswer(CANNOT_TELL, reason, step)
-    return _too_few_rounds(compared) if compared.of(TOO_FEW_ROUNDS) and not few_rounds else None
+    return _too_few_rounds(compared) if compared.changes_with(TOO_FEW_ROUNDS) and not few_rounds else None
 
 
 def _how_to_compare(compared: Comparison) -> str:
     """Return the step that makes the first incomparable figure comparable. The load always comes first."""
-    unclear = compared.of(NOT_COMPARABLE)
+    unclear = compared.changes_with(NOT_COMPARABLE)
     if any(change.key == LOAD_KEY for change in unclear):
         return "Repeat this run with the baseline's load: use --load, or set `rates`."
     first = unclear[0]
@@ -117,7 +117,7 @@ def _how_to_compare(compared: Comparison) -> str:
 
 def _too_few_rounds(compared: Comparison) -> ComparisonAnswer:
     """Return CANNOT TELL, and say which run to repeat with how many rounds."""
-    short = compared.of(TOO_FEW_ROUNDS)
+    short = compared.changes_with(TOO_FEW_ROUNDS)
     old_rounds = min(len(change.old.measured_values) for change in short if change.old)
     new_rounds = min(len(change.new.measured_values) for change in short if change.new)
     needed = max(compared.needed, recommended_rounds(compared.old))

@@ -1,12 +1,11 @@
 """Decides which figures changed between two runs, or why the runs cannot be compared (docs/guides/compare.md).
 
-`chaosblink compare`, `run --baseline` and `run --gate` all use `compare`. A promise is a bound that the platform must
-keep, such as the longest outage. A round is one repetition of an experiment. A `Snapshot` is a run without its
-recordings. It has a `Figure` for each promise in each experiment: the verdict, and the value in every round. Its
-`known` values are those of the rounds that could be measured. Lower values are better.
+`chaosblink compare`, `run --baseline` and `run --gate` all use `compare`. A `Snapshot` is a run without its recordings.
+It has a `Figure` for each promise (a release gate) in each experiment: the verdict, and the value in every round
+(repetition). Lower values are better.
 
-Each figure gets a `Change` with a word such as `worse`. The word comes from the two verdicts or from a statistical test
-of the two sets of rounds, whichever gives the more serious one.
+Each figure gets a `Change` with a word such as `worse`. The word comes from the two verdicts or from a rank test of the
+two sets of rounds, whichever gives the more serious one.
 """
 
 from __future__ import annotations
@@ -65,7 +64,7 @@ class Comparison:
     refused: str = ""
     """Why none of their figures can be compared."""
 
-    def of(self, *words: str) -> list[Change]:
+    def changes_with(self, *words: str) -> list[Change]:
         """Return the changes that have one of these words."""
         return [change for change in self.changes if change.word in words]
 
@@ -82,7 +81,7 @@ class Comparison:
     @property
     def obstacle(self) -> str:
         """Why a regression may have been missed for lack of comparable figures; empty if there is no such reason."""
-        return self.refused or next((f"{change.key}: {change.why}" for change in self.of(NOT_COMPARABLE)), "")
+        return self.refused or next((f"{change.key}: {change.why}" for change in self.changes_with(NOT_COMPARABLE)), "")
 
     @property
     def left_out(self) -> list[str]:
@@ -110,23 +109,23 @@ def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
     if why := _why_not_comparable(old, new):
         return Comparison(old, new, refused=why)
     keys = list(new.figures | old.figures)
-    tests = {
+    rank_tests = {
         key: rank_test(old.figures[key].measured_values, new.figures[key].measured_values)
         for key in keys
         if _can_be_ranked(old.figures.get(key), new.figures.get(key))
     }
-    p_values = _corrected_p_values(tests)
+    p_values = _corrected_p_values(rank_tests)
     changes = [*collapsed_capacity(old, new), *lighter_load(old, new), *rules_no_longer_holding(old, new)]
     no_longer_run = tests_no_longer_run(old, new, partial)
     for key in keys:
         change = no_longer_run.get(key) or _change_by_verdicts(key, old.figures.get(key), new.figures.get(key))
-        if test := tests.get(key):
-            word, why = _word_by_rounds(old, new, key, test, p_values[key], tested=len(tests))
+        if rank_result := rank_tests.get(key):
+            word, why = _word_by_rounds(old, new, key, rank_result, p_values[key], tested=len(rank_tests))
             is_more_serious = MOST_SERIOUS_FIRST.index(word) < MOST_SERIOUS_FIRST.index(change.word)
             if is_more_serious:
                 change = replace(change, word=word, why=why or change.why)
-            change = replace(change, ranked=test, p=p_values[key])
-        elif change.word == NO_CHANGE and _hides_slowdown(change, tested=len(tests)):
+            change = replace(change, ranked=rank_result, p=p_values[key])
+        elif change.word == NO_CHANGE and _hides_slowdown(change, tested=len(rank_tests)):
             change = replace(change, word=TOO_FEW_ROUNDS)
         if change.has_two_rules and change.word in (WORSE, NEWLY_BROKEN, BETTER):
             change = replace(change, word=NOT_COMPARABLE, why="only one of the runs counted held requests as an outage")
@@ -134,11 +133,11 @@ def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
     return Comparison(old, new, sorted(changes, key=lambda change: MOST_SERIOUS_FIRST.index(change.word)))
 
 
-def _corrected_p_values(tests: dict[str, RankTestResult]) -> dict[str, float]:
+def _corrected_p_values(rank_tests: dict[str, RankTestResult]) -> dict[str, float]:
     """Return each test's p in the direction of its shift, corrected for the number of tests."""
-    p_greater = holm_correction({key: test.p_greater for key, test in tests.items()})
-    p_less = holm_correction({key: test.p_less for key, test in tests.items()})
-    return {key: p_greater[key] if test.shift > 0 else p_less[key] for key, test in tests.items()}
+    p_greater = holm_correction({key: result.p_greater for key, result in rank_tests.items()})
+    p_less = holm_correction({key: result.p_less for key, result in rank_tests.items()})
+    return {key: p_greater[key] if result.shift > 0 else p_less[key] for key, result in rank_tests.items()}
 
 
 def recommended_rounds(baseline: Snapshot, experiments: Collection[str] = ()) -> int:
@@ -222,7 +221,7 @@ def _can_be_ranked(old: Figure | None, new: Figure | None) -> bool:
 
 
 def _word_by_rounds(
-    old: Snapshot, new: Snapshot, key: str, test: RankTestResult, p: float, tested: int
+    old: Snapshot, new: Snapshot, key: str, rank_result: RankTestResult, p: float, tested: int
 ) -> tuple[str, str]:
     """Return the word that a figure's rounds earn, and the reason if it is not the rank test.
 
@@ -230,11 +229,11 @@ def _word_by_rounds(
     """
     before, now = old.figures[key], new.figures[key]
     old_median = max(median(before.measured_values), 1)  # at least 1, because it is a divisor
-    growth_factor = 1 + test.shift / old_median
+    growth_factor = 1 + rank_result.shift / old_median
     is_about_rejoining = _REJOIN_MARK in key
     why = ""
-    if p <= ALPHA and slowdown.is_large_shift(before, test):
-        word = WORSE if test.shift > 0 else BETTER
+    if p <= ALPHA and slowdown.is_large_shift(before, rank_result):
+        word = WORSE if rank_result.shift > 0 else BETTER
     elif not is_about_rejoining and slowdown.has_doubled(before, now):
         word = WORSE
         why = "every round is slower than before, and the median has doubled"
@@ -276,12 +275,12 @@ def _cause_outside_platform(old: Snapshot, new: Snapshot, key: str, word: str, g
     if saturated := slowdown.describe_saturation(before, now):
         return saturated
 
-    slower = slowdown.machine_slowdown(before, now)
-    if slower is None:
+    machine_slowdown = slowdown.machine_slowdown(before, now)
+    if machine_slowdown is None:
         return ""
-    machine_factor = slower**slowdown.QUEUEING_EXPONENT
+    machine_factor = machine_slowdown**slowdown.QUEUEING_EXPONENT
     explains_rise = word == WORSE and machine_factor >= growth_factor
     explains_fall = word == BETTER and machine_factor <= growth_factor
     if explains_rise or explains_fall:
-        return f"the machine explains the change: work took {slower:.2f} times as long in the new run"
+        return f"the machine explains the change: work took {machine_slowdown:.2f} times as long in the new run"
     return ""

@@ -1,4 +1,8 @@
-"""Defines a `Change`: what became of one figure between two runs."""
+"""Defines a `Change`: what became of one figure between two runs, in a word such as `worse`.
+
+A `Figure` is one measurement, such as an outage, with a value for each round (repetition) of an experiment. Lower
+values are better. `comparison` makes the changes.
+"""
 
 from __future__ import annotations
 

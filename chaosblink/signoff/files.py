@@ -78,11 +78,11 @@ def digests(run: Path) -> dict[str, str]:
     return {name: by_name[name] for name in sorted(by_name) if name not in (STATEMENT, SIGNATURE)}
 
 
-def digests_with_lf(run: Path, plain: Mapping[str, str]) -> dict[str, str]:
-    """Return `digest_with_lf` of each file that contains CRLF. `plain` has the files' ordinary digests."""
-    regular = [name for name in plain if plain[name] not in (FOLDER, SPECIAL)]
+def digests_with_lf(run: Path, ordinary_digests: Mapping[str, str]) -> dict[str, str]:
+    """Return `digest_with_lf` of each file that contains CRLF."""
+    regular = [name for name in ordinary_digests if ordinary_digests[name] not in (FOLDER, SPECIAL)]
     converted = {name: digest_with_lf(run / name) for name in regular}
-    return {name: sha256 for name, sha256 in converted.items() if sha256 not in ("", plain[name])}
+    return {name: sha256 for name, sha256 in converted.items() if sha256 not in ("", ordinary_digests[name])}
 
 
 def is_litter(name: str, its_digest: str) -> bool:

@@ -31,19 +31,19 @@ def compare_strictly(
     `known` has the keys of the failures that the user accepts with `--known`. Runs that are not `timed` have too few
     rounds on purpose, and a `partial` one leaves out experiments on purpose.
     """
-    plain = compare(old, new, partial)
+    lenient = compare(old, new, partial)
     changes = []
-    if timed and plain.other_rates:
-        changes.append(Change("rates", NOT_COMPARABLE, old=None, new=None, why=plain.other_rates))
-    missing_experiments = [] if partial else plain.left_out
-    for change in plain.changes:
+    if timed and lenient.other_rates:
+        changes.append(Change("rates", NOT_COMPARABLE, old=None, new=None, why=lenient.other_rates))
+    missing_experiments = [] if partial else lenient.left_out
+    for change in lenient.changes:
         if change.old and change.old.experiment in missing_experiments:
             changes.append(replace(change, word=NOT_COMPARABLE, why="the new run lacks its experiment"))
         elif change.word == TOO_FEW_ROUNDS and timed:
-            changes.append(replace(change, word=NOT_COMPARABLE, why=f"it takes {plain.needed} rounds in each run"))
+            changes.append(replace(change, word=NOT_COMPARABLE, why=f"it takes {lenient.needed} rounds in each run"))
         elif not _is_accepted_gap(change, known, timed):
             changes.append(change)
-    return replace(plain, changes=changes)
+    return replace(lenient, changes=changes)
 
 
 def _is_accepted_gap(change: Change, known: Collection[str], timed: bool) -> bool:
@@ -70,7 +70,7 @@ def find_drift(first: Snapshot, last: Snapshot, new: Snapshot) -> Comparison:
         if before and before.unit == figure.unit and before.counts_held == figure.counts_held:
             pooled[key] = replace(figure, rounds=[*before.rounds, *figure.rounds])
     since_first = compare(first, replace(new, figures=pooled), partial=True)
-    drifted = [change for change in since_first.of(WORSE) if _has_drifted(change)]
+    drifted = [change for change in since_first.changes_with(WORSE) if _has_drifted(change)]
     return replace(since_first, changes=drifted)
 
 

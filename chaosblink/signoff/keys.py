@@ -44,11 +44,11 @@ def usual_key() -> Path:
 
 def describe(key: Path) -> tuple[str, str]:
     """Return a key's fingerprint and its comment, which is usually its owner's address."""
-    done = ssh_keygen("-l", "-f", str(key.absolute()))
-    if done.returncode:
+    process = ssh_keygen("-l", "-f", str(key.absolute()))
+    if process.returncode:
         raise PlatformError(f"{key} is not a usable SSH key: {_describe_defect(key) or 'name another with --key'}")
     # Its first line looks like `256 SHA256:... ann@example.org (ED25519)`.
-    _bits, fingerprint, *words, _kind = done.stdout.decode(errors="replace").split("\n")[0].split()
+    _bits, fingerprint, *words, _kind = process.stdout.decode(errors="replace").split("\n")[0].split()
     comment = " ".join(words)
     # for a key without a comment, ssh-keygen and ssh-agent give the path of its file
     has_no_comment = comment == "no comment" or comment.startswith("/")
@@ -59,19 +59,19 @@ def sign(file: Path, key: Path) -> None:
     """Write a file's signature beside it; ssh-keygen itself asks for a passphrase."""
     with tempfile.TemporaryDirectory(prefix="chaosblink-key-") as scratch:
         usable = _with_public_file(key.absolute(), Path(scratch))
-        done = ssh_keygen("-Y", "sign", "-n", NAMESPACE, "-f", str(usable), str(file.absolute()))
-    if done.returncode:
-        raise PlatformError(f"ssh-keygen cannot sign with {key}: {_explain_failure(key, done)}")
+        process = ssh_keygen("-Y", "sign", "-n", NAMESPACE, "-f", str(usable), str(file.absolute()))
+    if process.returncode:
+        raise PlatformError(f"ssh-keygen cannot sign with {key}: {_explain_failure(key, process)}")
 
 
 def ssh_keygen(*arguments: str, stdin: bytes | None = None) -> subprocess.CompletedProcess[bytes]:
     """Run ssh-keygen with `stdin` as its input."""
     if not shutil.which("ssh-keygen"):
         raise PlatformError("signatures need ssh-keygen: install OpenSSH's client (Debian: openssh-client)")
-    done = subprocess.run(["ssh-keygen", *arguments], input=stdin, capture_output=True, check=False)
-    if re.search(rb"(unknown|illegal) option|Unsupported operation for -Y", done.stderr):
+    process = subprocess.run(["ssh-keygen", *arguments], input=stdin, capture_output=True, check=False)
+    if re.search(rb"(unknown|illegal) option|Unsupported operation for -Y", process.stderr):
         raise PlatformError("this ssh-keygen is too old for signatures: install OpenSSH 8.7 or later")
-    return done
+    return process
 
 
 def _with_public_file(key: Path, scratch: Path) -> Path:
@@ -83,9 +83,9 @@ def _with_public_file(key: Path, scratch: Path) -> Path:
     return scratch / "key"
 
 
-def _explain_failure(key: Path, done: subprocess.CompletedProcess[bytes]) -> str:
+def _explain_failure(key: Path, process: subprocess.CompletedProcess[bytes]) -> str:
     """Return the cause of a failed signature, and the next step."""
-    last_line = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+    last_line = process.stderr.decode(errors="replace").strip().rpartition("\n")[2]
     complaint = last_line.rstrip(".")
     # The user may have named the public key or the certificate, which lie beside the private key.
     private = key.with_name(re.sub(r"(-cert)?\.pub$", "", key.name) or key.name)

@@ -1,4 +1,9 @@
-"""Finds the regressions of a run as a whole, which no single promise's figure shows."""
+"""Finds the regressions of a run as a whole, which no single promise's figure shows.
+
+These are tests that no longer run, conformance rules that no longer hold, a collapsed capacity, and a lighter load.
+`comparison` adds them to its changes. A `Snapshot` is a run without its recordings. It has a `Figure` for each promise
+(a release gate) in each experiment: the verdict, and the value in every round (repetition). Lower values are better.
+"""
 
 from __future__ import annotations
 
@@ -22,20 +27,21 @@ LOAD_KEY = "load"
 
 
 def experiments_left_out(old: Snapshot, new: Snapshot) -> list[str]:
+    """Return the experiments that only the old run has judged."""
     return sorted((old.judged_experiments - new.judged_experiments) & old.experiments.keys())
 
 
 def tests_no_longer_run(old: Snapshot, new: Snapshot, partial: bool) -> dict[str, Change]:
     """Return the tests and promises that passed before and did not run now, unless their experiment was left out."""
-    ran = new.judged_experiments
-    is_whole = not partial and not experiments_left_out(old, new)
+    judged_now = new.judged_experiments
+    is_full_run = not partial and not experiments_left_out(old, new)
 
     def should_have_run(figure: Figure) -> bool:
         is_test = not figure.rounds
         if is_test:
-            return is_whole or figure.experiment in ran
+            return is_full_run or figure.experiment in judged_now
         # A promise about time may need a second experiment, such as a crash, which a partial run may lack.
-        return old.has_current_promises and figure.experiment in ran and (is_whole or figure.about_data)
+        return old.has_current_promises and figure.experiment in judged_now and (is_full_run or figure.about_data)
 
     return {
         key: Change(key, WORSE, figure, None, "it passed before, and did not run now")
@@ -61,10 +67,10 @@ def collapsed_capacity(old: Snapshot, new: Snapshot) -> Iterator[Change]:
         return
     before = _figure_of_run("Requests a second without a fault", old.capacity)
     now = _figure_of_run("Requests a second without a fault", new.capacity)
-    slower = slowdown.slowdown_of_run(old, new)
-    capacity_on_old_machine = new.capacity * slower
+    machine_slowdown = slowdown.slowdown_of_run(old, new)
+    capacity_on_old_machine = new.capacity * machine_slowdown
     if capacity_on_old_machine > COLLAPSED_SHARE * old.capacity:
-        why = f"it fell, but work took {slower:.2f} times as long in the new run"
+        why = f"it fell, but work took {machine_slowdown:.2f} times as long in the new run"
         yield Change("capacity", NOT_COMPARABLE, before, now, why)
     else:
         yield Change("capacity", WORSE, before, now, "the capacity has collapsed")

@@ -186,9 +186,9 @@ def verify_signature(run: Path, signers: AllowedSigners | None) -> Verified:
     if not signers:
         return Verified(statement)
     by = statement.decision.by
-    if refusal := signers.refusal(signed, by, _signing_time(run, statement)):
+    if refusal := signers.why_refused(signed, by, _signing_time(run, statement)):
         raise NotVerified(refusal)
-    return Verified(statement, key_has_expired=bool(signers.refusal(signed, by, time.time())))
+    return Verified(statement, key_has_expired=bool(signers.why_refused(signed, by, time.time())))
 
 
 def _upgrade_statement(statement: Statement) -> Statement:
@@ -215,16 +215,16 @@ def _check_signature(run: Path) -> ValidSignature:
     content, signature = (_read(run, name).replace(b"\r\n", b"\n") for name in (STATEMENT, SIGNATURE))
     with tempfile.NamedTemporaryFile(prefix="chaosblink-verify-") as copy:
         Path(copy.name).write_bytes(signature)
-        done = keys.ssh_keygen("-Y", "check-novalidate", "-n", keys.NAMESPACE, "-s", copy.name, stdin=content)
-    if not done.returncode:
+        process = keys.ssh_keygen("-Y", "check-novalidate", "-n", keys.NAMESPACE, "-s", copy.name, stdin=content)
+    if not process.returncode:
         # It prints: Good "chaosblink" signature with ED25519 key SHA256:...
-        *_, key_type, _, key = done.stdout.decode().split()
+        *_, key_type, _, key = process.stdout.decode().split()
         return ValidSignature(content, signature, key, certificate=key_type.endswith("-CERT"))
     if b"\n<<<<<<< " in b"\n" + content + b"\n" + signature:
         cause = "git's conflict marks are in one of them; take all files from one side of the merge"
-    elif b"namespace" in done.stderr:
+    elif b"namespace" in process.stderr:
         cause = "the signature was made for another purpose; sign with `chaosblink sign`"
-    elif b"incorrect signature" in done.stderr:
+    elif b"incorrect signature" in process.stderr:
         cause = "it was edited or reformatted, or the signature is another run's; restore both files"
     else:
         cause = f"{SIGNATURE} is damaged or no SSH signature; restore it"

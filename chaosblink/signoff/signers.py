@@ -74,7 +74,7 @@ class AllowedSigners:
             content = content.decode("utf-16", errors="replace").encode()
         return cls(path, content.replace(codecs.BOM_UTF8, b"").splitlines())
 
-    def refusal(self, signed: ValidSignature, by: str, at: float) -> str:
+    def why_refused(self, signed: ValidSignature, by: str, at: float) -> str:
         """Return why the file does not allow a signature in this name at this time; empty if it does."""
         revoked = ("-r", str(self.revoked)) if self.revoked else ()
         with tempfile.TemporaryDirectory(prefix="chaosblink-verify-") as scratch:
@@ -84,21 +84,23 @@ class AllowedSigners:
             files = ("-s", str(signature), "-f", str(allowed), *revoked)
             verify = ("-Y", "verify", "-n", NAMESPACE, *files, "-I", by)
             utc = time.strftime("verify-time=%Y%m%d%H%M%SZ", time.gmtime(at))
-            done = ssh_keygen(*verify, "-O", utc, stdin=signed.content)
-            if b'Invalid "verify-time"' in done.stderr:  # before 9.1, OpenSSH takes only local times
+            process = ssh_keygen(*verify, "-O", utc, stdin=signed.content)
+            if b'Invalid "verify-time"' in process.stderr:  # before 9.1, OpenSSH takes only local times
                 local = time.strftime("verify-time=%Y%m%d%H%M%S", time.localtime(at))
-                done = ssh_keygen(*verify, "-O", local, stdin=signed.content)
-        if not done.returncode:
+                process = ssh_keygen(*verify, "-O", local, stdin=signed.content)
+        if not process.returncode:
             return ""
-        is_only_revoked = self.revoked and not replace(self, revoked=None).refusal(signed, by, at)
+        is_only_revoked = self.revoked and not replace(self, revoked=None).why_refused(signed, by, at)
         if is_only_revoked:
             return f"{self.revoked} revokes the key {signed.key}"
         # ssh-keygen reports a line of the file as `PATH:NUMBER: complaint`.
-        complaints = re.findall(rf"{re.escape(str(allowed))}:(\d+): ([^\r\n]*)", done.stderr.decode(errors="replace"))
-        cause = self._cause(signed, {int(number): complaint for number, complaint in complaints})
+        complaints = re.findall(
+            rf"{re.escape(str(allowed))}:(\d+): ([^\r\n]*)", process.stderr.decode(errors="replace")
+        )
+        cause = self._likeliest_cause(signed, {int(number): complaint for number, complaint in complaints})
         return f"{self.path} does not allow the key {signed.key} to sign as {by!r}: {cause}"
 
-    def _cause(self, signed: ValidSignature, complaints: dict[int, str]) -> str:
+    def _likeliest_cause(self, signed: ValidSignature, complaints: dict[int, str]) -> str:
         """Return the likeliest cause of a refusal. `complaints` has ssh-keygen's messages by line number."""
         decoded = [line.decode(errors="replace").strip() for line in self.lines]
         lines = {number: line for number, line in enumerate(decoded, 1) if line and not line.startswith("#")}

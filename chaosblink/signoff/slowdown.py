@@ -1,8 +1,8 @@
 """The rules, beside the rank test, by which `comparison` calls a time worse or blames the machine for it.
 
 A round is one repetition of an experiment. A `Figure` holds one measurement, such as an outage, in every round;
-`known` lists the values that could be measured. An `Experiment` holds the machine's state in that run: `pace` is how
-long a fixed piece of work took, and `others` is the share of the machine that other programs used.
+`measured_values` lists the values that could be measured. An `Experiment` holds the machine's state in that run: `pace`
+is how long a fixed piece of work took, and `others` is the share of the machine that other programs used.
 """
 
 from __future__ import annotations

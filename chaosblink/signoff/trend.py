@@ -156,8 +156,8 @@ def read(file: Path) -> Iterator[TrendEntry]:
                 yield msgspec.convert(content, TrendEntry)
         except (msgspec.DecodeError, RecursionError, UnicodeDecodeError) as error:
             utf_16 = line.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-            step = "save the file as UTF-8" if utf_16 else "remove the line, or name another file"
-            raise text_files.FileError(f"{file}, line {number} is not a run's figures ({error}): {step}") from None
+            advice = "save the file as UTF-8" if utf_16 else "remove the line, or name another file"
+            raise text_files.FileError(f"{file}, line {number} is not a run's figures ({error}): {advice}") from None
 
 
 def _lines(file: Path) -> Iterator[bytes]:
@@ -181,14 +181,14 @@ def write(file: Path, entries: Iterable[TrendEntry]) -> None:
     text_files.write_text(file, "".join(map(_line, entries)))
 
 
-def append(file: Path, run: TrendEntry) -> None:
+def append(file: Path, entry: TrendEntry) -> None:
     """Add a run unless the file has it; a single write, so that several runs can share the file."""
     latest_runs = deque(read(file), maxlen=MAX_RUNS)
-    if run not in latest_runs:
+    if entry not in latest_runs:
         lacks_line_end = any(not line.endswith(b"\n") for line in _lines(file))
         with file.open("ab") as lines:
-            lines.write((b"\n" if lacks_line_end else b"") + _line(run).encode())
+            lines.write((b"\n" if lacks_line_end else b"") + _line(entry).encode())
 
 
-def _line(run: TrendEntry) -> str:
-    return json.dumps(asdict(run), separators=(",", ":")) + "\n"
+def _line(entry: TrendEntry) -> str:
+    return json.dumps(asdict(entry), separators=(",", ":")) + "\n"

@@ -125,7 +125,7 @@ def test_many_noisy_figures_raise_at_most_one_false_alarm_in_twenty():
     def noisy():
         return run(*([chance.uniform(1000, 5000) for _ in range(6)] for _ in range(19)))
 
-    assert sum(bool(compare(noisy(), noisy()).of("worse")) for _ in range(400)) <= 20
+    assert sum(bool(compare(noisy(), noisy()).changes_with("worse")) for _ in range(400)) <= 20
 
 
 @pytest.mark.parametrize(
@@ -177,7 +177,7 @@ def test_a_tuned_platform_is_compared_and_its_differences_are_named():
         run(SLOW), versions={"redis": "8", "canary": "not told"}, values=old.values | {"redis.env.DOWN_AFTER": "3000"}
     )
     compared = compare(old, new)
-    assert compared.of("worse")
+    assert compared.changes_with("worse")
     assert compared.differences() == [("version of redis", "7", "8"), ("value redis.env.DOWN_AFTER", "2000", "3000")]
     assert trend.entry_of(new).changed_since(trend.entry_of(old)) == ["redis 8", "values of redis"]
 

@@ -32,17 +32,19 @@ def with_tests(*keys, verdict="pass"):
 )
 def test_a_test_that_passed_may_be_missing_only_from_a_partial_run(old, new, partial, lost):
     compared = compare(with_tests(*old.split()), with_tests(*new.split()), partial)
-    assert [each.key for each in compared.of(WORSE)] == lost
+    assert [each.key for each in compared.changes_with(WORSE)] == lost
     assert ("did not run now" in "".join(terminal_lines(compared))) == bool(lost)
 
 
 def test_a_promise_that_was_kept_must_be_judged_again():
-    assert [each.key for each in compare(replace(run(SOUND, SOUND), rules={}), run(SOUND)).of(WORSE)] == ["kill/1"]
+    assert [each.key for each in compare(replace(run(SOUND, SOUND), rules={}), run(SOUND)).changes_with(WORSE)] == [
+        "kill/1"
+    ]
 
 
 def test_neither_a_failed_test_nor_an_earlier_releases_promise_is_missed():
-    assert not compare(with_tests("kill/a", verdict="fail"), run(SOUND)).of(WORSE)
-    assert not compare(run(SOUND, SOUND), run(SOUND)).of(WORSE)
+    assert not compare(with_tests("kill/a", verdict="fail"), run(SOUND)).changes_with(WORSE)
+    assert not compare(run(SOUND, SOUND), run(SOUND)).changes_with(WORSE)
 
 
 @pytest.mark.parametrize(
@@ -58,7 +60,7 @@ def test_neither_a_failed_test_nor_an_earlier_releases_promise_is_missed():
 )
 def test_a_rule_that_held_must_still_hold(old, new, why):
     compared = compare(replace(run(SOUND), rules=old), replace(run(SOUND), rules=new))
-    assert [each.why for each in compared.of(WORSE)] == why
+    assert [each.why for each in compared.changes_with(WORSE)] == why
     assert ("    “The rule saves”" in terminal_lines(compared)) == bool(why)
 
 
@@ -89,7 +91,7 @@ def test_a_gate_names_why_it_could_miss_a_regression(old, new, options, obstacle
 
 
 def test_a_known_failure_may_not_get_worse():
-    assert gate.compare_strictly(run(SOUND), run(SLOW), ["kill/0"], timed=False).of(WORSE)
+    assert gate.compare_strictly(run(SOUND), run(SLOW), ["kill/0"], timed=False).changes_with(WORSE)
 
 
 def test_a_drift_must_be_large_and_show_in_two_runs():

@@ -1,4 +1,11 @@
-"""Measures for how long one client was without service. Every checker, table and graph takes its figure from here."""
+"""Measures for how long one client was without service. Every checker, table and graph takes its figure from here.
+
+A client is down while its requests are waiting and none succeeds, whether they fail or merely hang (are *held*). t0 is
+the moment at which the fault took effect, and a client is known by its path, such as `vault/fresh`.
+
+A *prober* starts operations at a fixed rate, without waiting for earlier ones. It is *steady* if that rate is high.
+Other clients, such as ordinary client libraries, wait for each answer.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from math import inf
 from statistics import median
+from typing import NamedTuple
 
 from chaosblink.history import LOCUST_PATH, Operation
 from chaosblink.judgement.checkers.failures import Failures, failures_after, spans_of_bad_operations, spans_to_ms_after
@@ -73,79 +81,110 @@ class Outage:
 
 
 def ms_to_judge(recorded: Round, bound: float, outage_ms: float, failing_ms: float) -> float:
-    """Return the time to compare with a bound: the outage, or else the time for which operations kept failing.
-
-    A short outage does not keep a promise if failures go on for longer. Only failures count in older rounds, and
-    against a bound of 0, which promises that nothing fails.
-    """
-    if not recorded.rules.counts_held_requests or not bound or outage_ms <= bound < failing_ms:
+    """Return the time to compare with a bound: the outage, or else the time for which operations kept failing."""
+    if not recorded.rules.counts_held_requests:  # an older release recorded the round, and counted only failures
+        return failing_ms
+    if not bound:  # a bound of 0 promises that nothing fails
+        return failing_ms
+    if outage_ms <= bound < failing_ms:  # a short outage keeps no promise if failures go on for longer
         return failing_ms
     return outage_ms
 
 
 def outage_of(client: Client, t0: int) -> Outage:
     """Measure the outage of any client after `t0` (ns)."""
-    known: dict[int, Outage] = client.outages
-    if t0 not in known:
-        known[t0] = Outage(
+    cache: dict[int, Outage] = client.outages
+    if t0 not in cache:
+        cache[t0] = Outage(
             client.path, spans_to_ms_after(_interruption_spans(client, t0), t0), failures_after(client, t0)
         )
-    return known[t0]
+    return cache[t0]
 
 
 def _interruption_spans(client: Client, t0: int) -> list[Span]:
     """Return when a client's operations failed or were held (ns), without the gaps that only luck has left."""
-    # A request in flight may die with its server while all others succeed. A stock client has no others.
-    has_others = client.is_prober or client.path == LOCUST_PATH
-    after = [op for op in client.operations if (op.start if has_others else op.end) > t0]
-    down = merge_spans(
-        (max(start, t0), end) for start, end in [*spans_of_bad_operations(client, after), *_long_waits(client, t0)]
-    )
-    successes = sorted(op.end for op in after if op.outcome == "ok")
+    # A request in flight at t0 may die with its server while all others succeed. It counts only if it has no others.
+    if client.is_prober or client.path == LOCUST_PATH:
+        operations = [op for op in client.operations if op.start > t0]
+    else:
+        operations = [op for op in client.operations if op.end > t0]
+    failing_or_held = [*spans_of_bad_operations(client, operations), *_long_waits(client, t0)]
+    down = merge_spans((max(start, t0), end) for start, end in failing_or_held)
+    success_times = sorted(op.end for op in operations if op.outcome == "ok")
 
-    spans: list[Span] = []
+    interruptions: list[Span] = []
+    up_since = t0
     for start, end in down:
-        up_since = spans[-1][1] if spans else t0
-        succeeded = bisect_right(successes, start) - bisect_left(successes, up_since)
-        if spans and (start - up_since < LUCKY_NS or succeeded <= LUCKY_OPERATIONS):
-            spans[-1] = (spans[-1][0], end)
-        else:  # if nothing has succeeded since the fault, the outage began with it
-            spans.append((start if succeeded else t0, end))
-    return spans
+        successes_while_up = bisect_right(success_times, start) - bisect_left(success_times, up_since)
+        was_up_by_luck = start - up_since < LUCKY_NS or successes_while_up <= LUCKY_OPERATIONS
+        if interruptions and was_up_by_luck:
+            start, _ = interruptions.pop()  # the previous interruption goes on
+        elif not successes_while_up:
+            start = t0  # nothing has succeeded since the fault, so the outage began with it
+        interruptions.append((start, end))
+        up_since = end
+    return interruptions
+
+
+class _Wait(NamedTuple):
+    """A time (ns) in which requests were waiting. It ends with a success."""
+
+    start: int
+    end: int
+    request: str
+    """The kind of the request that has waited longest."""
 
 
 def _long_waits(client: Client, t0: int) -> Iterator[Span]:
-    """Yield each unusually long time (ns) in which requests were waiting, up to a success after `t0`.
+    """Yield each unusually long wait that ended after `t0`.
 
-    A request that hangs although a later one has succeeded does not keep the client down. Stalls with only a lucky
-    success between them are one wait.
+    A steady prober's stalls count as one wait if only a lucky success or two lie between them.
+    """
+    is_frequent = client.interval_ms <= MAX_STEADY_INTERVAL_MS
+    steady_interval_ns = round(client.interval_ms * 1e6) if is_frequent else 0
+    is_steady = steady_interval_ns > 0
+    shortest_outage_ns = {
+        request: _shortest_wait_ns(operations, t0, is_steady) for request, operations in client.by_request().items()
+    }
+    stalled_since = 0
+    successes_since_stall = inf
+    for wait in _wait_before_each_success(client, steady_interval_ns):
+        if wait:
+            start = wait.start
+            shortest_stall_ns = max(STALL_INTERVALS * steady_interval_ns, shortest_outage_ns[wait.request] / 3)
+            if is_steady and wait.end - start >= shortest_stall_ns:
+                if successes_since_stall <= LUCKY_OPERATIONS:
+                    start = stalled_since  # the previous stall goes on
+                stalled_since = start
+                successes_since_stall = 0
+            if wait.end > t0 and wait.end - start >= shortest_outage_ns[wait.request]:
+                yield start, wait.end
+        successes_since_stall += 1
+
+
+def _wait_before_each_success(client: Client, steady_interval_ns: int) -> Iterator[_Wait | None]:
+    """Yield for each success, in order of time, how long the client had waited for it; None if nothing was waiting.
+
+    A request that hangs although a later one has succeeded no longer counts as waiting.
     """
     operations = client.operations
-    interval_ns = round(client.interval_ms * 1e6) if client.interval_ms <= MAX_STEADY_INTERVAL_MS else 0
-    is_steady = interval_ns > 0
-    shortest_ns = {request: _shortest_wait_ns(alike, t0, is_steady) for request, alike in client.by_request().items()}
     # An excused operation stands for one that was answered at once.
     ends = [op.start if op.id in client.excused else op.end for op in operations]
-    successes = sorted((ends[position], position) for position, op in enumerate(operations) if op.outcome == "ok")
-
-    previous_success, waiting = -inf, 0  # `waiting` is the position of the oldest operation that still counts
-    stalled_since, successes_since_stall = 0, inf
-    for success, position in successes:
-        while waiting < len(operations) and ends[waiting] <= previous_success:
-            waiting += 1
-        if waiting < len(operations):
-            oldest = operations[waiting]
-            since = oldest.start - interval_ns if oldest.outcome == "ok" else oldest.start
-            start = int(max(previous_success, since))
-            is_stall = success - start >= max(STALL_INTERVALS * interval_ns, shortest_ns[oldest.request] / 3)
-            if is_steady and is_stall:
-                if successes_since_stall <= LUCKY_OPERATIONS:
-                    start = stalled_since
-                stalled_since, successes_since_stall = start, 0
-            if success > t0 and success - start >= shortest_ns[oldest.request]:
-                yield start, success
-        successes_since_stall += 1
-        previous_success, waiting = success, max(waiting, position + 1)
+    successes = sorted((ends[index], index) for index, op in enumerate(operations) if op.outcome == "ok")
+    previous_success_at = -inf
+    oldest_index = 0  # of the oldest operation that is still waiting
+    for success_at, success_index in successes:
+        while oldest_index < len(operations) and ends[oldest_index] <= previous_success_at:
+            oldest_index += 1
+        if oldest_index < len(operations):
+            oldest = operations[oldest_index]
+            # A steady prober stands for a stream of requests, one of which could have come an interval earlier.
+            waiting_since = oldest.start - steady_interval_ns if oldest.outcome == "ok" else oldest.start
+            yield _Wait(int(max(previous_success_at, waiting_since)), success_at, oldest.request)
+        else:
+            yield None
+        previous_success_at = success_at
+        oldest_index = max(oldest_index, success_index + 1)
 
 
 def _shortest_wait_ns(operations: Sequence[Operation], t0: int, is_steady: bool) -> float:

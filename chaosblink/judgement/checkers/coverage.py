@@ -1,12 +1,8 @@
-"""Decides whether a round counts: our clients must have recorded enough operations, and must have been on time.
+"""Decides whether a round's recording is dense enough to count. Otherwise, an outage could have gone unseen.
 
-Otherwise an outage could have gone unseen. A path is one client's route to one store, such as `vault/fresh`. A prober
-is a client that starts operations at a fixed rate, without waiting for earlier ones. t0 is the moment at which the
-fault took effect.
-
-The second half of the module measures our own machine. The clients' process has a watchdog, which records a `tick`
-event with how `late` (ns) it woke up. The clients *stalled* for that long. Further samples show how much CPU other
-programs took.
+A round is one injected fault, which took effect at t0, and `recorded.settings` is its round.json. A path names one
+client and its route, such as `vault/fresh`. A prober is a client that starts operations at a fixed rate, without
+waiting for earlier ones. Other clients, such as Locust's users, wait for each answer.
 """
 
 from __future__ import annotations
@@ -63,8 +59,7 @@ def count_operations(recorded: Round, path: str, recovered_at: int | None) -> Op
 def why_too_few_operations(recorded: Round, path: str, recovered_at: int | None) -> str:
     """Return why this path's recording is too thin to count; empty if it counts."""
     client = recorded.clients_for(path)[0]
-    waits_for_answers = bool(client.pause_ms)  # so it has no fixed rate to compare with
-    if waits_for_answers:
+    if not client.is_prober:  # it has no fixed rate to compare with
         return why_client_was_idle(recorded, client)
     if path not in recorded.paths():
         return f"round.json does not name the path {path}"
@@ -100,7 +95,7 @@ def _operations_due(recorded: Round, path: str) -> int:
 
 
 def _clients_stopped_at(recorded: Round) -> int:
-    """Return the time (ns) until which every client must be active. The writers set it, as they stop before logins."""
+    """Return the time (ns) until which every client must be active. That is when the writers stop; logins go on."""
     last_due = {
         path: recorded.operations_on(path)[-1].due for path in recorded.recorded_paths if path != USER_LOCUSTFILE_PATH
     }
@@ -110,7 +105,8 @@ def _clients_stopped_at(recorded: Round) -> int:
 
 def why_client_was_idle(recorded: Round, client: Client) -> str:
     """Return why a client that waits for its answers may have missed an outage; empty if it was active throughout."""
-    t0, operations = recorded.fault_at, client.operations
+    t0 = recorded.fault_at
+    operations = client.operations
     if not any(op.outcome == "ok" and op.end <= t0 for op in operations):
         return f"{client.title} had no successful operation before the fault"
     if operations[-1].end <= t0:

@@ -1,12 +1,10 @@
-"""Compares what the clients wrote with what each server holds at the end, and names the writes that are lost or wrong.
+"""Checks that no acknowledged write is lost: `check` allows no loss, and `bounded_loss` allows it close to the fault.
 
-Every write stores a unique id, as in Jepsen's set test, and a *final read* lists the ids on one server. The checker
-`check` allows no loss, and `bounded_loss` allows it close to the fault. Both judge one round: one injected fault, which
-took effect at t0.
+Both judge one round: one injected fault, which took effect at t0. Every write stores a unique id, as in Jepsen's set
+test, and each server's ids are read at the end. A `ServerCopy` lists what is wrong on one server of a *store* (a
+replicated database): the `lost` ids, and the `unexpected` ones, which were refused, never written or stored twice.
 
-A *store* is one replicated data set, and a *path* is one client's route to it. Paths that begin with USER_PATH_PREFIX
-go through the user's application. A *confirmed* write waits until a replica has it, and a *plain* write does not.
-*Patient* clients are those without a deadline.
+Some rounds promise only the writes that wait for a replica. The others are *plain*, and their loss is only reported.
 """
 
 from __future__ import annotations
@@ -48,44 +46,45 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     checked_stores = recorded.stores(stores)
     if not checked_stores:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    on_servers = server_copies_of(recorded, checked_stores)
-    wrong = {operation for copy in on_servers for operation in copy.wrong}
+    server_copies = server_copies_of(recorded, checked_stores)
+    wrong = {write_id for copy in server_copies for write_id in copy.wrong}
     if len(wrong) > bound:
-        why = "; ".join([*describe_partial_losses(on_servers), *(str(one) for one in on_servers if one.wrong)])
-        return Finding("fail", len(wrong), why, facts=[*_facts_about_damage(on_servers)])
-    if gone := _failure_if_data_vanished(recorded, checked_stores):
-        return gone
+        why = "; ".join([*describe_partial_losses(server_copies), *(str(copy) for copy in server_copies if copy.wrong)])
+        return Finding("fail", len(wrong), why, facts=[*_facts_about_damage(server_copies)])
+    if failure := _failure_if_data_vanished(recorded, checked_stores):
+        return failure
     if gaps := [gap for store in checked_stores for gap in gaps_in_final_reads(recorded, store, copies)]:
         return unknown("; ".join(gaps))
-    evidence = _evidence_of_no_loss(recorded, checked_stores, on_servers)
+    evidence = _evidence_of_no_loss(recorded, checked_stores, server_copies)
     return Finding.of("pass", len(wrong), *evidence, *evidence_caveats(recorded, checked_stores))
 
 
-def _evidence_of_no_loss(recorded: Round, stores: list[str], on_servers: list[ServerCopy]) -> list[Fact | str]:
+def _evidence_of_no_loss(recorded: Round, stores: list[str], server_copies: list[ServerCopy]) -> list[Fact | str]:
     """Say how many writes were found on how many servers."""
-    writes = sum(copy.acknowledged for copy in on_servers if copy.role in LEADER_ROLES)
+    writes = sum(copy.acknowledged for copy in server_copies if copy.role in LEADER_ROLES)
     reads = [read for store in stores for read in last_read_per_server(recorded.final_reads, store)]
     if inferred := [read.instance for read in reads if read.inferred]:
-        seen = f"{writes} acknowledged writes found on {len(on_servers) - len(inferred)} of {len(on_servers)} servers"
+        read_directly = len(server_copies) - len(inferred)
+        seen = f"{writes} acknowledged writes found on {read_directly} of {len(server_copies)} servers"
         weaker = (
             f" for {join_names(inferred)}, whose data we cannot read directly; they have applied the leader's Raft log"
         )
         return [seen, _weaker_evidence(weaker)]
 
-    seen = f"{writes} acknowledged writes found on each of {len(on_servers)} servers"
+    seen = f"{writes} acknowledged writes found on each of {len(server_copies)} servers"
     plain = [
         op
         for op in recorded.all_writes
         if skips_replica_wait(op) and op.outcome == "ok" and store_of(op.path) in stores
     ]
     if plain:
-        lost = {operation for copy in on_servers for operation in copy.lost_plain}
+        lost = {write_id for copy in server_copies for write_id in copy.lost_plain}
         seen += f"; {len(lost)} of {len(plain)} further writes without WAIT were lost"
     return [seen]
 
 
 def _failure_if_data_vanished(recorded: Round, stores: list[str]) -> Finding | None:
-    """Return the failure if a store has lost most of its older data. Without a figure, `--known` cannot bound it."""
+    """Return the failure if a store has lost most of its older data. It has no figure, so no waiver can bound it."""
     gone = [
         clause
         for store, clause in stores_that_lost_most_data(recorded, beyond_turnover=True).items()
@@ -107,9 +106,9 @@ def _facts_about_damage(copies: list[ServerCopy]) -> Iterator[Fact]:
                 ids=copy.lost,
                 detail=copy.role,
             )
-        for kind, ids in copy.kinds.items():
+        for problem, ids in copy.unexpected_by_problem.items():
             if ids:
-                yield Fact(What.WRONG_ITEMS, server=copy.instance, count=len(ids), ids=ids, detail=kind)
+                yield Fact(What.WRONG_ITEMS, server=copy.instance, count=len(ids), ids=ids, detail=problem)
 
 
 def _weaker_evidence(detail: str) -> Fact:
@@ -119,10 +118,10 @@ def _weaker_evidence(detail: str) -> Fact:
 def evidence_caveats(recorded: Round, stores: list[str]) -> Iterator[Fact]:
     """Yield why the evidence is weaker: victims that were not read, and writes that had no id."""
     reads = [read for store in stores for read in last_read_per_server(recorded.final_reads, store)]
-    if away := [read.instance for read in reads if read.instance in recorded.settings.get("not_back", ())]:
-        yield _weaker_evidence(f" without {join_names(away)}, which did not come back and could not be read")
-    if others := count_unverifiable_writes(op for op in recorded.applications if store_of(op.path) in stores):
-        paths, count = sorted(others), others.total()
+    if unread_victims := [read.instance for read in reads if read.instance in recorded.settings.get("not_back", ())]:
+        yield _weaker_evidence(f" without {join_names(unread_victims)}, which did not come back and could not be read")
+    if unverifiable := count_unverifiable_writes(op for op in recorded.applications if store_of(op.path) in stores):
+        paths, count = sorted(unverifiable), unverifiable.total()
         detail = f", because the writes of {join_names(paths)} were not looked for ({count} in all)"
         yield Fact(What.WEAKER_EVIDENCE, paths, count=count, detail=detail)
 
@@ -131,8 +130,8 @@ def describe_partial_losses(copies: list[ServerCopy]) -> list[str]:
     """Return a sentence for each set of acknowledged writes that some servers lack although others have them."""
     servers_by_write: dict[tuple[str, str], list[str]] = {}  # the servers that lack each (store, id)
     for copy in copies:
-        for operation in copy.lost:
-            servers_by_write.setdefault((copy.store, operation), []).append(copy.instance)
+        for write_id in copy.lost:
+            servers_by_write.setdefault((copy.store, write_id), []).append(copy.instance)
     counts = Counter((store, tuple(servers)) for (store, _), servers in servers_by_write.items())
     sentences = []
     for (store, lacking), count in counts.items():
@@ -157,32 +156,31 @@ def bounded_loss(
     checked_stores = recorded.stores(stores)
     if not checked_stores:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    on_servers = server_copies_of(recorded, checked_stores)
-    has_strange_ids = any(copy.strange for copy in on_servers)
-    lost = {operation for copy in on_servers for operation in copy.lost}
-    farthest_ms, on_wrong_side = loss_distance(recorded, lost, side)
-    summary = _loss_summary(recorded, on_servers, lost)
-    facts = list(_facts_about_damage(on_servers))
+    server_copies = server_copies_of(recorded, checked_stores)
+    has_unexpected_ids = any(copy.unexpected for copy in server_copies)
+    lost = {write_id for copy in server_copies for write_id in copy.lost}
+    farthest_ms, on_wrong_side = loss_distance(recorded, lost, allowed_side=side)
+    summary = _loss_summary(recorded, server_copies, lost)
+    facts = list(_facts_about_damage(server_copies))
     unmeasured_failure = Finding("fail", None, summary, facts=facts)
 
     if farthest_ms == inf:
         return unmeasured_failure.plus("no fault hit that store")
-    if lost and (
-        gone := [clause for store, clause in stores_that_lost_most_data(recorded).items() if store in checked_stores]
-    ):
-        return unmeasured_failure.plus(f"older data is gone too: {'; '.join(gone)}")
-    if emptied := _failure_if_data_vanished(recorded, checked_stores):
-        return emptied
+    emptied = stores_that_lost_most_data(recorded) if lost else {}
+    if clauses := [clause for store, clause in emptied.items() if store in checked_stores]:
+        return unmeasured_failure.plus(f"older data is gone too: {'; '.join(clauses)}")
+    if failure := _failure_if_data_vanished(recorded, checked_stores):
+        return failure
 
     extent = f"{summary}, up to {farthest_ms:g} ms {side} the fault"
-    if has_strange_ids or farthest_ms > bound or on_wrong_side:
+    if has_unexpected_ids or farthest_ms > bound or on_wrong_side:
         why = f"{extent} (allowed: {bound:g} ms)"
         if on_wrong_side:
             other_side = "after" if side == "before" else "before"
             why += f"; {on_wrong_side} of them {other_side} the fault, where none may be lost"
-        figure = None if has_strange_ids or on_wrong_side else farthest_ms  # the distance says nothing about these
+        figure = None if has_unexpected_ids or on_wrong_side else farthest_ms  # the distance says nothing about these
         return Finding("fail", figure, why, facts=facts)
-    if recorded.rules.total_loss_fails and any(copy.lost and is_total_loss(recorded, copy) for copy in on_servers):
+    if recorded.rules.total_loss_fails and any(copy.lost and is_total_loss(recorded, copy) for copy in server_copies):
         return unmeasured_failure.plus("even our first write is gone, so older data may be gone too")
     if gaps := [gap for store in checked_stores for gap in gaps_in_final_reads(recorded, store, copies)]:
         return unknown("; ".join(gaps))
@@ -192,8 +190,13 @@ def bounded_loss(
 def _loss_summary(recorded: Round, copies: list[ServerCopy], lost: set[str]) -> str:
     """Say how many writes were lost, which servers still have them, and which other ids are wrong."""
     acknowledged = sum(op.outcome == "ok" and not skips_replica_wait(op) for op in recorded.all_writes)
-    strange = [f"{len(ids)} {kind} on {copy.instance}" for copy in copies for kind, ids in copy.kinds.items() if ids]
-    ways = Counter(describe_route(op.path) for op in recorded.all_writes if op.id in lost)
-    direct = f" ({ways[BY_DIRECT_WRITER]} {BY_DIRECT_WRITER})" if ways[BY_DIRECT_WRITER] else ""
+    unexpected = [
+        f"{len(ids)} {problem} on {copy.instance}"
+        for copy in copies
+        for problem, ids in copy.unexpected_by_problem.items()
+        if ids
+    ]
+    lost_by_route = Counter(describe_route(op.path) for op in recorded.all_writes if op.id in lost)
+    direct = f" ({lost_by_route[BY_DIRECT_WRITER]} {BY_DIRECT_WRITER})" if lost_by_route[BY_DIRECT_WRITER] else ""
     total = f"{len(lost)} of {acknowledged} acknowledged writes lost{direct}"
-    return "; ".join([total, *describe_partial_losses(copies), *strange])
+    return "; ".join([total, *describe_partial_losses(copies), *unexpected])

@@ -258,7 +258,7 @@ def format_duration(ms: Any) -> str:
 
 def _plain_client(path: str) -> str:
     """Name a client for readers: the user's application by its own name, and ours by store and kind of connection."""
-    store, _, kind = path.partition("/")
+    store, _, connection = path.partition("/")
     if store.startswith(USER_PATH_PREFIX):
         return store.removeprefix(USER_PATH_PREFIX)
-    return f"{store} ({_PLAIN_CONNECTIONS[kind]})" if kind in _PLAIN_CONNECTIONS else path
+    return f"{store} ({_PLAIN_CONNECTIONS[connection]})" if connection in _PLAIN_CONNECTIONS else path

@@ -1,11 +1,10 @@
-"""Counts leader changes: one if the fault hits a leader, otherwise none. Also checks that the old leader steps down.
+"""Counts leader changes: one if the fault hits a leader, otherwise none.
 
 Each checker judges one round, whose fault took effect at t0. Times are in ns unless their name says otherwise.
 
-`leaders.leadership_of` supplies the evidence about the servers of one store. Our *observer* keeps asking each server
-for its role; the role is empty if no answer came. A *claim* is a server's answer that it leads. A *term* is one
-server's time as leader, from `since` to `last`, and its *signs* are its claims and acknowledged writes. A term `lasts`
-if it was still going on when the recording ended. `watched` has the terms of the servers that the observer asks.
+The evidence is a `StoreLeadership`. It has the `answers` of each server to our observer, which keeps asking for its
+role (empty if no reply came), and the terms that follow from those. A `Term` is one server's time as leader. Its
+`evidence` consists of its `claims` (answers that it leads) and its acknowledged `writes`.
 """
 
 from __future__ import annotations
@@ -47,8 +46,8 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     write. With `returns` (the fault was held), such a claim is expected, and `steps_down` judges its length. Once the
     fault has ended, the old leader must not confirm writes while its successor leads.
     """
-    group = leadership_of(recorded)
-    failover = _trace_failover(group, recorded.fault_at, returns)
+    leadership = leadership_of(recorded)
+    failover = _trace_failover(leadership, recorded.fault_at, returns)
     if failover.kind == "unknown":
         return unknown(failover.why)
     changes = len(failover.promotions)
@@ -64,22 +63,22 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     summary = f"{outcome}: {failover.new_leader} led after {failover.new_leader_ms:g} ms"
 
     fault_ended = recorded.reverted_at or 0
-    for overlap in group.two_leader_periods:  # each is a time in which two servers led
-        confirmed_after_fault = any(op.start > fault_ended and not skips_replica_wait(op) for op in overlap.old_writes)
-        if overlap.to_the_end or (returns and confirmed_after_fault):
-            detail = f"{summary}, but the old leader went on: {overlap}"
-            fact = Fact(What.KEPT_LEADING, server=overlap.old, other=overlap.new, ms=overlap.ms, detail=detail)
+    for period in leadership.two_leader_periods:
+        confirmed_after_fault = any(op.start > fault_ended and not skips_replica_wait(op) for op in period.old_writes)
+        if period.to_the_end or (returns and confirmed_after_fault):
+            detail = f"{summary}, but the old leader went on: {period}"
+            fact = Fact(What.KEPT_LEADING, server=period.old, other=period.new, ms=period.ms, detail=detail)
             return Finding.of("fail", changes + 1, fact)
-    if why := why_final_leader_unknown(recorded, group):
+    if why := why_final_leader_unknown(recorded, leadership):
         return unknown(f"{summary}, but {why}")
-    return Finding("pass", changes, "; ".join([summary, *map(str, group.two_leader_periods)]))
+    return Finding("pass", changes, "; ".join([summary, *map(str, leadership.two_leader_periods)]))
 
 
-def why_final_leader_unknown(recorded: Round, group: StoreLeadership) -> str:
+def why_final_leader_unknown(recorded: Round, leadership: StoreLeadership) -> str:
     """Return why we cannot tell that exactly one server led at the end; empty if we can."""
-    if not any(map(group.lasts_to_end, group.observed_terms)):
-        return f"no server of {group.store} was seen to lead at the end"
-    return group.why_final_roles_unknown(recorded.settings.get("victims", []))
+    if not any(map(leadership.lasts_to_end, leadership.observed_terms)):
+        return f"no server of {leadership.store} was seen to lead at the end"
+    return leadership.why_final_roles_unknown(recorded.settings.get("victims", []))
 
 
 def find_failover(recorded: Round, returns: bool = False) -> Failover:
@@ -87,76 +86,85 @@ def find_failover(recorded: Round, returns: bool = False) -> Failover:
     return _trace_failover(leadership_of(recorded), recorded.fault_at, returns)
 
 
-def _trace_failover(group: StoreLeadership, t0: int, returns: bool) -> Failover:
-    """Work out which servers took over after t0. `returns` is as in `check`."""
-    old = group.leader_at(t0)
-    if old is None:
+def _trace_failover(leadership: StoreLeadership, t0: int, old_leader_returns: bool) -> Failover:
+    """Work out which servers took over after t0. `old_leader_returns` is the `returns` of `check`."""
+    old_term = leadership.leader_at(t0)
+    if old_term is None:
         return Failover("unknown", [], why="no leader was recorded before the fault")
     # A lack of writes proves a claim harmless only if the acknowledgements say which server gave them.
-    writes_name_their_server = bool(old.writes) and not group.writes_without_server
-    judged_by_writes = returns or writes_name_their_server
+    writes_name_their_server = bool(old_term.writes) and not leadership.writes_without_server
+    judged_by_writes = old_leader_returns or writes_name_their_server
 
     def is_harmless_claim(term: Term) -> bool:
         """Return whether the old leader only claimed to lead for a while, and confirmed no write."""
-        return judged_by_writes and term.server == old.server and not term.confirmed and not group.lasts_to_end(term)
+        return (
+            judged_by_writes
+            and term.server == old_term.server
+            and not term.confirmed_writes
+            and not leadership.lasts_to_end(term)
+        )
 
-    terms = [term for term in _takeover_terms(group, old, t0) if not is_harmless_claim(term)]
+    terms = [term for term in _takeover_terms(leadership, old_term, t0) if not is_harmless_claim(term)]
     if not terms:  # no server took over, so the old term went on
-        terms = [old.after(t0)]
-    if len(terms) > 1 and _was_only_slow(group, old, terms[0], t0):
+        terms = [old_term.after(t0)]
+    if len(terms) > 1 and _was_only_slow(leadership, old_term, terms[0], t0):
         del terms[0]
     final = terms[-1]
     if not final.evidence:
         return Failover("unknown", [], why="no leader was recorded after the fault")
 
     promotions = [term.server for term in terms]
-    kind: Literal["failed over", "restarted in place", "several failovers"] = "failed over"
+    outcome: Literal["failed over", "restarted in place", "several failovers"] = "failed over"
     if len(promotions) > 1:
-        kind = "several failovers"
-    elif promotions == [old.server]:
-        kind = "restarted in place"
+        outcome = "several failovers"
+    elif promotions == [old_term.server]:
+        outcome = "restarted in place"
     began = final.claims[0].start if final.claims else final.since
-    return Failover(kind, promotions, new_leader=final.server, new_leader_ms=ns_to_ms(began - t0))
+    return Failover(outcome, promotions, new_leader=final.server, new_leader_ms=ns_to_ms(began - t0))
 
 
-def _was_only_slow(group: StoreLeadership, old: Term, back: Term, t0: int) -> bool:
-    """Return whether the old leader's return only ended a series of timeouts: the same process still led."""
-    if back.server != old.server or not back.claims:
+def _was_only_slow(leadership: StoreLeadership, old: Term, comeback: Term, t0: int) -> bool:
+    """Return whether the old leader never stopped leading: our queries only timed out until its `comeback`."""
+    if comeback.server != old.server or not comeback.claims:
         return False
-    queries = group.answers[old.server]
-    answered_before = [each for each in queries if each.at <= t0 and each.data["role"]]
+    queries = leadership.answers[old.server]
+    answered_before = [answer for answer in queries if answer.at <= t0 and answer.data["role"]]
     if not answered_before:
         return False
     last_before = answered_before[-1]
-    meanwhile = [each for each in queries if each.at > t0 and query_sent_at(each) <= back.claims[0].start]
-    only_timed_out = all(each.data["role"] or each.data.get("down") is False for each in meanwhile)
+    meanwhile = [answer for answer in queries if answer.at > t0 and query_sent_at(answer) <= comeback.claims[0].start]
+    only_timed_out = all(answer.data["role"] or answer.data.get("down") is False for answer in meanwhile)
 
     # A server's `identity` tells its processes apart.
-    answered = [each for each in (last_before, *meanwhile) if each.data["role"]]
-    roles_and_processes = {(each.data["role"], each.data.get("identity")) for each in answered}
+    answered = [answer for answer in (last_before, *meanwhile) if answer.data["role"]]
+    roles_and_processes = {(answer.data["role"], answer.data.get("identity")) for answer in answered}
     is_same_process = len(roles_and_processes) == 1 and bool(last_before.data.get("identity"))
     return only_timed_out and is_same_process
 
 
-def _takeover_terms(group: StoreLeadership, old: Term, t0: int) -> list[Term]:
+def _takeover_terms(leadership: StoreLeadership, old: Term, t0: int) -> list[Term]:
     """Return one term for each takeover after t0, including the old leader's return after an absence."""
-    candidates = (*group.observed_terms, _term_after_comeback(group, old, t0))
+    candidates = (*leadership.observed_terms, _term_after_comeback(leadership, old, t0))
     terms = [term for term in candidates if term.evidence and term.since > t0]
     terms.sort(key=lambda term: term.since)
-    if terms and not group.lasts_to_end(terms[-1]):  # the lead may have fallen back to a server that never gave it up
-        still_leading = [term for term in group.observed_terms if group.lasts_to_end(term) and term not in terms]
-        remainders = [term.after(terms[-1].last) for term in still_leading]
+    if terms and not leadership.lasts_to_end(
+        terms[-1]
+    ):  # the lead may have fallen back to a server that never gave it up
+        still_leading = [
+            term for term in leadership.observed_terms if leadership.lasts_to_end(term) and term not in terms
+        ]
+        remainders = [term.after(terms[-1].led_until) for term in still_leading]
         terms += [term for term in remainders if term.evidence]
     # Consecutive terms of one server count as one takeover.
     return [next(consecutive) for _, consecutive in groupby(terms, key=lambda term: term.server)]
 
 
-def _term_after_comeback(group: StoreLeadership, old: Term, t0: int) -> Term:
+def _term_after_comeback(leadership: StoreLeadership, old: Term, t0: int) -> Term:
     """Return the rest of the old leader's term after its first silence; empty unless it claimed to lead again.
 
     A leader is silent while it neither answers the observer nor acknowledges writes.
     """
-    silences = (event for event in group.answers[old.server] if event.at > t0 and not event.data["role"])
+    silences = (event for event in leadership.answers[old.server] if event.at > t0 and not event.data["role"])
     for silence in silences:
         if not old.acknowledged_within(query_sent_at(silence), silence.at):
             back = old.after(silence.at)
@@ -170,21 +178,23 @@ def leader_only_restarted(recorded: Round) -> bool:
     killed = [victim.get("instance") for victim in victims if victim.get("gone_at") or victim.get("gone_before")]
     if not killed:
         return False
-    found = find_failover(recorded)
-    return found.kind == "restarted in place" and found.new_leader in killed
+    failover = find_failover(recorded)
+    return failover.kind == "restarted in place" and failover.new_leader in killed
 
 
 def fault_ms_without_successor(recorded: Round) -> float:
     """Return how long the fault lasted if it hit the leader and no other server led before its end, otherwise 0."""
     t0 = recorded.t0
     fault_ended = recorded.reverted_at
-    group = leadership_of(recorded)
+    leadership = leadership_of(recorded)
     if t0 is None or fault_ended is None:
         return 0.0
-    old = group.leader_at(t0)
+    old = leadership.leader_at(t0)
     if old is None or old.server not in recorded.settings.get("victims", []):
         return 0.0
-    was_replaced = any(t0 < term.since <= fault_ended for term in group.observed_terms if term.server != old.server)
+    was_replaced = any(
+        t0 < term.since <= fault_ended for term in leadership.observed_terms if term.server != old.server
+    )
     return 0.0 if was_replaced else ns_to_ms(fault_ended - t0)
 
 
@@ -200,7 +210,7 @@ def leader_stays(recorded: Round, bound: float, returns: bool = False) -> Findin
     With `returns`, the old leader may come back and claim to lead. That is no change if it confirms no write, and gives
     up while its successor still leads.
     """
-    # `led` is the component whose leaders the round is about. Each of its sets (shards) is a store of its own.
+    # Each set (shard) of the component is a store of its own.
     stores = [
         store
         for store, roles in roles_by_store(recorded).items()
@@ -209,17 +219,17 @@ def leader_stays(recorded: Round, bound: float, returns: bool = False) -> Findin
     changes: list[tuple[str, str]] = []
     gaps = []
     for store in stores:
-        group = leadership_of(recorded, store)
-        old = group.leader_at(recorded.fault_at)
-        if old is None or not any(term.last > recorded.fault_at for term in group.observed_terms):
-            gaps.append(f"no leader of {group.store} was recorded {'after' if old else 'before'} the fault")
+        leadership = leadership_of(recorded, store)
+        old = leadership.leader_at(recorded.fault_at)
+        if old is None or not any(term.led_until > recorded.fault_at for term in leadership.observed_terms):
+            gaps.append(f"no leader of {leadership.store} was recorded {'after' if old else 'before'} the fault")
             continue
-        terms = _takeover_terms(group, old, recorded.fault_at)
+        terms = _takeover_terms(leadership, old, recorded.fault_at)
         if returns:
-            terms = [term for term in terms if not _is_stale_claim(group, old, term)]
+            terms = [term for term in terms if not _is_stale_claim(leadership, old, term)]
         leaders = [old.server, *(term.server for term in terms)]
         changes += [(before, after) for before, after in pairwise(leaders) if after != before]
-        if why := why_final_leader_unknown(recorded, group):
+        if why := why_final_leader_unknown(recorded, leadership):
             gaps.append(why)
 
     moves = join_names([f"{before} to {after}" for before, after in changes])
@@ -234,10 +244,11 @@ def leader_stays(recorded: Round, bound: float, returns: bool = False) -> Findin
     return Finding("pass", len(changes), summary)
 
 
-def _is_stale_claim(group: StoreLeadership, old: Term, term: Term) -> bool:
+def _is_stale_claim(leadership: StoreLeadership, old: Term, term: Term) -> bool:
     """Return whether the old leader only claimed to lead for a while, as its successor went on leading."""
-    if term.server != old.server or term.confirmed or group.lasts_to_end(term):
+    if term.server != old.server or term.confirmed_writes or leadership.lasts_to_end(term):
         return False
     return any(
-        each.server != old.server and each.since < term.since and each.last > term.last for each in group.observed_terms
+        each.server != old.server and each.since < term.since and each.led_until > term.led_until
+        for each in leadership.observed_terms
     )

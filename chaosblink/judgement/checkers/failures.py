@@ -1,7 +1,7 @@
 """Finds when a client's operations were bad, and when the client had recovered for good.
 
 An operation is bad if it fails or exceeds its time limit. t0 is the moment at which the fault took effect. A client has
-recovered once it has had a window: about 50 good operations in a row (`windows`). A prober is a client that starts
+recovered once it has had a window: about 50 good operations in a row. A prober is a client that starts
 operations at a fixed rate, without waiting for earlier ones. Other clients wait for each answer.
 
 This is not the outage, which `outage` measures: a client may be served between its failures, or be held without any.
@@ -92,11 +92,11 @@ def errors_as_suffix(operations: Iterable[Operation]) -> str:
 
 def _failures_of_prober(client: Client, t0: int) -> Failures:
     """Return the failures among the operations that a prober started after `t0`."""
-    after = [op for op in client.operations if op.start > t0]
-    if not after:
+    after_t0 = [op for op in client.operations if op.start > t0]
+    if not after_t0:
         return Failures(why=f"no operation on {client.path} after the fault")
-    recovered_at, why = _first_window(after, client.path)
-    bad = [op for op in after if op.outcome != "ok"]
+    recovered_at = _first_recovery(after_t0)
+    bad = [op for op in after_t0 if op.outcome != "ok"]
     if not bad:
         failing_until = t0
     elif recovered_at is None:
@@ -105,8 +105,11 @@ def _failures_of_prober(client: Client, t0: int) -> Failures:
         failing_until = recovered_at
     else:  # it had a whole window before its first bad operation
         failing_until = t0
-    down_at_end = after[-1].outcome != "ok"
-    if down_at_end and not why:
+    down_at_end = after_t0[-1].outcome != "ok"
+    why = ""
+    if recovered_at is None:
+        why = _why_no_recovery(after_t0, client.path)
+    elif down_at_end:
         why = f"{client.path} was back but failed again until the end"
     return Failures(
         recovered=recovered_at is not None,
@@ -114,24 +117,28 @@ def _failures_of_prober(client: Client, t0: int) -> Failures:
         recovered_at=recovered_at,
         down_at_end=down_at_end,
         why=why,
-        spans=spans_to_ms_after(spans_of_bad_operations(client, after), t0),
+        spans=spans_to_ms_after(spans_of_bad_operations(client, after_t0), t0),
         failed=len(bad),
-        operations=len(after),
+        operations=len(after_t0),
     )
 
 
-def _first_window(after: list[Operation], path: str) -> tuple[int | None, str]:
-    """Return the start (ns) of the first series of successes that fills a window, or why there is none."""
-    all_series = split_by_outcome(after)
+def _first_recovery(operations: list[Operation]) -> int | None:
+    """Return the first answer (ns) of the first series of successes that fills a window; None if no series does."""
+    all_series = split_by_outcome(operations)
     # A series lasts until the next one begins. The last series lasts until its own last operation begins.
-    for series, following in pairwise([*all_series, after[-1:]]):
+    for series, following in pairwise([*all_series, operations[-1:]]):
         if series[0].outcome == "ok" and fills_a_window(len(series), following[0].start - series[0].start):
-            return min(op.end for op in series), ""
-    last = all_series[-1]
-    if last[0].outcome != "ok":
-        return None, f"{path} did not recover"
-    seconds = (last[-1].start - last[0].start) / 1e9
-    return None, f"the recording ends too soon after {path} was back ({seconds:.1f} s, {len(last)} successes)"
+            return min(op.end for op in series)
+    return None
+
+
+def _why_no_recovery(operations: list[Operation], path: str) -> str:
+    last_series = split_by_outcome(operations)[-1]
+    if last_series[0].outcome != "ok":
+        return f"{path} did not recover"
+    seconds = (last_series[-1].start - last_series[0].start) / 1e9
+    return f"the recording ends too soon after {path} was back ({seconds:.1f} s, {len(last_series)} successes)"
 
 
 def _bad_spans_of_prober(operations: Sequence[Operation]) -> list[Span]:
@@ -156,31 +163,35 @@ def _failures_of_waiting_client(client: Client, t0: int) -> Failures:
 
     Each kind of request is looked at alone. The client has recovered after 3 s without a bad operation.
     """
-    after = [op for op in client.operations if op.end > t0]
-    if not after:
+    after_t0 = [op for op in client.operations if op.end > t0]
+    if not after_t0:
         return Failures(why=f"no operation of {client.title} after the fault")
-    series = [(max(start, t0), end) for start, end in spans_of_bad_operations(client, after)]
+    series = [(max(start, t0), end) for start, end in spans_of_bad_operations(client, after_t0)]
     # With an empty span at t0, the first joined span ends where the first 3 s without a bad operation begin.
     spans = merge_spans([(t0, t0), *series], gap_ns=MIN_WINDOW_NS)
     _, back_at = spans[0]
-    watched_ns = max(op.end for op in after) - back_at
+    watched_ns = max(op.end for op in after_t0) - back_at
 
-    last_of_request = {op.request: op for op in after}
-    down = [name for name in client.by_request() if name in last_of_request and last_of_request[name].outcome != "ok"]
+    last_of_request = {op.request: op for op in after_t0}
+    requests_down_at_end = [
+        request
+        for request in client.by_request()
+        if request in last_of_request and last_of_request[request].outcome != "ok"
+    ]
     why = ""
-    if down:
-        why = f"{client_label(client, down[0])} did not recover"
+    if requests_down_at_end:
+        why = f"{client_label(client, requests_down_at_end[0])} did not recover"
     elif watched_ns < MIN_WINDOW_NS:
         why = f"the recording ends too soon after {client.title} was back ({watched_ns / 1e9:.1f} s)"
     return Failures(
         recovered=watched_ns >= MIN_WINDOW_NS,
         recovery_ms=ns_to_ms(back_at - t0),
         recovered_at=back_at,
-        down_at_end=bool(down),
+        down_at_end=bool(requests_down_at_end),
         why=why,
         spans=spans_to_ms_after([(start, end) for start, end in spans if end > start], t0),
-        failed=sum(op.outcome != "ok" for op in after),
-        operations=len(after),
+        failed=sum(op.outcome != "ok" for op in after_t0),
+        operations=len(after_t0),
     )
 
 

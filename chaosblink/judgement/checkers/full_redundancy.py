@@ -1,4 +1,9 @@
-"""Checks that every server of the component under fault is back in time."""
+"""Checks that every server of the component under fault is back in time.
+
+It judges one round, whose fault took effect at t0. There are three sources: `redundant_ms` in round.json, which is when
+the run first saw full redundancy again; our observer's `redundant` events, which may show that it was lost once more;
+and the final reads, which list the writes that each server holds at the end.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,7 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
         counts_from = recorded.reverted_at
     else:
         counts_from = recorded.undone_at or recorded.fault_at  # only a fault that was held has `undone_at`
-    fault_ms = ns_to_ms(counts_from - recorded.fault_at)
+    excluded_ms = ns_to_ms(counts_from - recorded.fault_at)
 
     reported_ms = recorded.settings.get("redundant_ms")
     answers = _redundancy_events(recorded)
@@ -33,20 +38,20 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
     why = last_answer.get("why") or ""
     is_degraded_at_end = last_answer.get("redundant") is False
     if reported_ms is None:
-        if is_degraded_at_end and _watched_ms(recorded) - fault_ms > bound:
+        if is_degraded_at_end and _watched_ms(recorded) - excluded_ms > bound:
             return Finding.of("fail", None, Fact(What.NOT_REDUNDANT, limit_ms=bound, detail=why))
         return unknown(f"full redundancy was not recorded again{why and f': {why}'}")
     if is_degraded_at_end:
         return Finding.of("fail", reported_ms, Fact(What.REDUNDANCY_LOST, ms=reported_ms, detail=why))
-    if behind := _finding_if_follower_lags(recorded):
-        return behind
+    if lag_finding := _finding_if_follower_lags(recorded):
+        return lag_finding
 
     after_t0_ms = max(reported_ms, _regained_ms(answers, recorded.fault_at))
-    took_ms = round(max(0.0, after_t0_ms - fault_ms), 1)
-    template = " from the end of the fault, which had lasted {}" if fault_ms else ""
-    origin = template.format(f"{fault_ms:g} ms")
+    took_ms = round(max(0.0, after_t0_ms - excluded_ms), 1)
+    template = " from the end of the fault, which had lasted {}" if excluded_ms else ""
+    origin = template.format(f"{excluded_ms:g} ms")
     if took_ms > bound:
-        plain_origin = template.format(format_duration(fault_ms))
+        plain_origin = template.format(format_duration(excluded_ms))
         fact = Fact(What.REDUNDANT_LATE, ms=took_ms, limit_ms=bound, detail=origin, plain_detail=plain_origin)
         return Finding.of("fail", took_ms, fact)
     return Finding("pass", took_ms, f"full redundancy after {took_ms:g} ms{origin}")

@@ -1,12 +1,10 @@
-"""Works out which server led when, from the servers' answers and all acknowledged writes.
+"""Works out which server of a replicated database (a store) led when, and whether two led at once.
 
-A server leads while it says so or acknowledges writes. Its term ends only when it says that it follows, because a
-silent server may still lead. Each piece of evidence was true at some moment between its start and its end. One piece
-therefore comes after another only if it started after the other had ended.
+The checkers of failovers and split brains start with `leadership_of`. The evidence is the acknowledged writes, and the
+`role` events of our observer, which keeps asking each server for its role. The role is empty if no reply came.
 
-The observer is our process that keeps asking each server for its role. Each query becomes a `role` event, whose role is
-empty if no answer came. A confirmed write waits until a replica has it, and a plain write does not. A store is one
-replicated data set. The checkers of failovers and split brains start with `leadership_of`.
+A `Term` is one server's time as leader. It had certainly begun at `since`, and had certainly not ended at `led_until`.
+Only such certain times count, so that an overlap is never an artefact of slow answers. All times are in ns.
 """
 
 from __future__ import annotations
@@ -25,7 +23,8 @@ from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.finding import ns_to_ms
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.server_copies import claims_leadership, compare_with_final_reads
-from chaosblink.judgement.checkers.terms import Term, TwoLeaderPeriod, query_sent_at, says_it_follows, terms_of_server
+from chaosblink.judgement.checkers.terms import Term, query_sent_at, says_it_follows, terms_of_server
+from chaosblink.judgement.checkers.two_leader_period import TwoLeaderPeriod
 
 ANSWER_VALID_NS = 5_000_000_000
 """An answer stays valid for this long, so that a few missed answers on a busy machine change no verdict."""
@@ -34,22 +33,30 @@ LEADERLESS_ROLE = "active"
 
 
 class StoreLeadership:
-    """The servers of one store, of which one should lead at a time."""
+    """Who led one store when. Nothing in it changes after its construction."""
 
-    def __init__(self, store: str, roles: Iterable[Event], writes: Collection[Operation] = ()) -> None:
+    def __init__(
+        self,
+        store: str,
+        roles: Iterable[Event],
+        writes: Collection[Operation],
+        read_application_writes: Callable[[], dict[Operation, bool]],
+    ) -> None:
+        """`read_application_writes` is `_application_writes` for this round. It is slow, and only overlaps need it."""
         self.store = store
-        self.answers: dict[str, list[Event]] = {}
-        """The `role` events of each server that the observer asked, in order of time."""
+        self._read_application_writes = read_application_writes
+        self._refused_writes = [op for op in writes if op.outcome == "fail" and op.server]
         self.writes = [op for op in writes if op.outcome == "ok"]
         """The writes that were acknowledged."""
-        self.through_paths: Callable[[], dict[Operation, bool]] = dict
-        """Returns the writes that the user's applications acknowledged, and whether each is lost."""
-        self._refused = [op for op in writes if op.outcome == "fail" and op.server]
+
+        self.answers: dict[str, list[Event]] = {}
+        """The `role` events of each server that the observer asked, in order of time."""
         self.server_by_identity: dict[object, str] = {}
-        """The server behind each identity. An acknowledgement may name its server by the identity that it reports."""
+        """An acknowledgement may name its server not by name, but by the identity that the server reports."""
         for event in sorted(roles, key=lambda event: event.at):
             self.answers.setdefault(event.data["instance"], []).append(event)
             self.server_by_identity[event.data.get("identity")] = event.data["instance"]
+        self.last_answer_at = max((answers[-1].at for answers in self.answers.values()), default=0)
 
         writes_by_server = defaultdict(list)
         for op in self.writes:
@@ -63,9 +70,7 @@ class StoreLeadership:
             self.terms += terms_of_server(server, self.answers.get(server, []), writes_by_server[server])
         self.terms.sort(key=lambda term: term.since)
         self.observed_terms = [term for term in self.terms if term.server in self.answers]
-        """The terms of the servers that the observer queries. Any other server name may be an alias of one of them."""
-        self.end = max((answers[-1].at for answers in self.answers.values()), default=0)
-        """When the observer's last event was recorded (ns)."""
+        """The terms of the servers that the observer asks. Any other server name may be an alias of one of them."""
 
     def leader_at(self, moment: int) -> Term | None:
         """Return the term of the last server that claimed to lead by `moment` (ns)."""
@@ -76,35 +81,31 @@ class StoreLeadership:
     def says_it_leads(self, server: str, moment: int) -> bool:
         """Return whether the server's latest answer at a moment (ns) was that it leads."""
         answers = self.answers[server]
-        heard = bisect_right(answers, moment, key=lambda event: event.at)
-        return heard > 0 and claims_leadership(answers[heard - 1])
+        answers_so_far = bisect_right(answers, moment, key=lambda event: event.at)
+        return answers_so_far > 0 and claims_leadership(answers[answers_so_far - 1])
 
     def lasts_to_end(self, term: Term) -> bool:
         """Return whether a term was still going on when the recording ended."""
         last_answer = self.answers[term.server][-1]
-        last_seen_leading = last_answer.at if claims_leadership(last_answer) else term.last
-        return self.end - last_seen_leading <= ANSWER_VALID_NS and not self.follows_after(term)
+        last_seen_leading = last_answer.at if claims_leadership(last_answer) else term.led_until
+        return self.last_answer_at - last_seen_leading <= ANSWER_VALID_NS and not self.follows_after(term)
 
     def follows_after(self, term: Term) -> Event | None:
         """Return the answer that ended a term; None if the server never said that it follows."""
-        return next(
-            (
-                event
-                for event in self.answers[term.server]
-                if says_it_follows(event) and query_sent_at(event) > term.last
-            ),
-            None,
-        )
+        for answer in self.answers[term.server]:
+            if says_it_follows(answer) and query_sent_at(answer) > term.led_until:
+                return answer
+        return None
 
     def refused_after(self, server: str, moment: int) -> bool:
         """Return whether the server refused a write after `moment` (ns), before it next accepted one."""
-        accepted = min((op.end for op in self.writes if op.server == server and op.end > moment), default=inf)
-        return any(op.server == server and moment < op.start < accepted for op in self._refused)
+        next_accepted_at = min((op.end for op in self.writes if op.server == server and op.end > moment), default=inf)
+        return any(op.server == server and moment < op.start < next_accepted_at for op in self._refused_writes)
 
     def why_final_roles_unknown(self, victims: Iterable[str]) -> str:
         """Return why the final role of some server is unknown, ignoring the victims; empty if all roles are known."""
         last_write = max((op.start for op in self.writes), default=0)
-        if self.answers and last_write - self.end > ANSWER_VALID_NS:
+        if self.answers and last_write - self.last_answer_at > ANSWER_VALID_NS:
             return f"the observer stopped asking {self.store} while clients still wrote"
         silent = []
         for server in sorted(self.answers.keys() - set(victims)):
@@ -118,38 +119,32 @@ class StoreLeadership:
     @cached_property
     def two_leader_periods(self) -> list[TwoLeaderPeriod]:
         """The periods in which two servers certainly led at once, in order of time."""
-        overlaps = [
-            self._overlap(old, new) for old, new in combinations(self.observed_terms, 2) if old.last > new.since
+        periods = [
+            self._period_of(old, new) for old, new in combinations(self.observed_terms, 2) if self._overlap(old, new)
         ]
-        return sorted(filter(None, overlaps), key=lambda overlap: overlap.start)
+        return sorted(periods, key=lambda period: period.start)
 
-    def _overlap(self, old: Term, new: Term) -> TwoLeaderPeriod | None:
-        """Return the time in which both terms certainly ran; None if there was none.
-
-        `old` began first, and has a sign after `new` began.
-        """
-        rest_of_old = old.after(new.since)
+    def _overlap(self, old: Term, new: Term) -> bool:
+        """Return whether two servers' terms certainly overlap. `old` is the one that began first."""
+        if old.led_until <= new.since or old.server == new.server:
+            return False
+        # Unless one of these holds, the old leader may have returned only after the new term had ended.
         old_kept_claiming = self.says_it_leads(old.server, new.since)
-        if old.server == new.server:
-            return None
-        if not (old_kept_claiming or rest_of_old.since < new.last or self.lasts_to_end(new)):
-            return None  # the old leader may have returned only after the new term had ended
+        old_led_within_new_term = old.after(new.since).since < new.led_until
+        return old_kept_claiming or old_led_within_new_term or self.lasts_to_end(new)
 
-        # It begins with the new term, unless the old leader was away then. In that case, it begins at its next sign.
-        next_sign = min(sign.end for sign in old.evidence if sign.end > new.since)
-        was_down = any(new.since < each.at < next_sign and each.data.get("down") for each in self.answers[old.server])
-        start = new.since if old_kept_claiming and not was_down else next_sign
-
-        # It ends with the first of the two terms to end.
-        old_until = max(sign.until for sign in old.evidence)
-        new_until = max(sign.until for sign in new.evidence)
-        first_end = old_until if self.lasts_to_end(new) else min(old_until, new_until)
-        end = max(start, first_end)
-
+    def _period_of(self, old: Term, new: Term) -> TwoLeaderPeriod:
+        """Return the time in which two overlapping terms both ran, and what each leader acknowledged meanwhile."""
+        start = self._start_of_overlap(old, new)
+        end = max(start, self._end_of_first_to_end(old, new))
         to_the_end = self.lasts_to_end(old) and self.lasts_to_end(new)
-        old_writes = [op for op in rest_of_old.writes if op.start <= end]
-        old_surely_led_until = old.last if old_writes and not to_the_end else end
-        is_lost = [lost for op, lost in self.through_paths().items() if start <= op.start and op.end <= end]
+        old_writes = [op for op in old.after(new.since).writes if op.start <= end]
+        old_surely_led_until = old.led_until if old_writes and not to_the_end else end
+        is_lost_by_write = {
+            op: is_lost
+            for op, is_lost in self._read_application_writes().items()
+            if start <= op.start and op.end <= end
+        }
         return TwoLeaderPeriod(
             store=self.store,
             old=old.server,
@@ -159,9 +154,22 @@ class StoreLeadership:
             old_writes=old_writes,
             new_writes=[op for op in new.writes if start <= op.end <= old_surely_led_until],
             to_the_end=to_the_end,
-            through_paths=len(is_lost),
-            lost_through_paths=sum(is_lost),
+            application_writes=len(is_lost_by_write),
+            lost_application_writes=sum(is_lost_by_write.values()),
         )
+
+    def _start_of_overlap(self, old: Term, new: Term) -> int:
+        """Return when the new term began or, if the old leader was away then, when that was next seen to lead."""
+        seen_again_at = min(piece.end for piece in old.evidence if piece.end > new.since)
+        answers_meanwhile = [each for each in self.answers[old.server] if new.since < each.at < seen_again_at]
+        was_down = any(each.data.get("down") for each in answers_meanwhile)
+        return new.since if self.says_it_leads(old.server, new.since) and not was_down else seen_again_at
+
+    def _end_of_first_to_end(self, old: Term, new: Term) -> int:
+        """Return the end of whichever term ended first."""
+        old_end = max(piece.until for piece in old.evidence)
+        new_end = max(piece.until for piece in new.evidence)
+        return old_end if self.lasts_to_end(new) else min(old_end, new_end)
 
 
 def roles_by_store(recorded: Round) -> dict[str, list[Event]]:
@@ -188,7 +196,8 @@ def leadership_of(recorded: Round, store: str = "") -> StoreLeadership:
     """Return the evidence about a store's leaders, by default for the store under fault.
 
     It has the writes of our own clients, and those of stock clients (ordinary client libraries) that name a known
-    server. A stock client never waits for a replica, so its writes count as plain if the round has both kinds.
+    server. Some rounds tell confirmed writes, which wait for a replica, from plain ones. A stock client never waits,
+    so its writes are then plain.
     """
     store = store or recorded.store
     roles = roles_by_store(recorded).get(store, [])
@@ -203,9 +212,7 @@ def leadership_of(recorded: Round, store: str = "") -> StoreLeadership:
     if has_both_kinds:
         stock_writes = [replace(op, path=plain_path) for op in stock_writes]
     our_writes = [op for op in recorded.our_writes if store_of(op.path) == store]
-    group = StoreLeadership(store, roles, our_writes + stock_writes)
-    group.through_paths = partial(_application_writes, recorded)
-    return group
+    return StoreLeadership(store, roles, our_writes + stock_writes, partial(_application_writes, recorded))
 
 
 def _application_writes(recorded: Round) -> dict[Operation, bool]:
@@ -220,8 +227,8 @@ def _application_writes(recorded: Round) -> dict[Operation, bool]:
 
 def all_two_leader_periods(recorded: Round) -> list[TwoLeaderPeriod]:
     """Return the periods in which two servers of any store led at once, the longest first."""
-    found = []
+    periods = []
     for store, roles in roles_by_store(recorded).items():
         if any(claims_leadership(event) and event.data["role"] != LEADERLESS_ROLE for event in roles):
-            found += leadership_of(recorded, store).two_leader_periods
-    return sorted(found, key=lambda both: both.ms, reverse=True)
+            periods += leadership_of(recorded, store).two_leader_periods
+    return sorted(periods, key=lambda period: period.ms, reverse=True)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from chaosblink.history import LOCUST_PATH, Operation, store_of
 from chaosblink.judgement.checkers.client_outage import outage_of
-from chaosblink.judgement.checkers.coverage import why_too_few_operations
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH, why_too_few_operations
 from chaosblink.judgement.checkers.facts import MAX_NAMES, ErrorGroup, Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.outage import worst_finding
@@ -21,7 +21,6 @@ from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.clients import Client
 from chaosblink.recording.files import HISTORY, TIMELINE
 
-PATH = "login"
 MAX_DOUBT_NS = 200_000_000
 """The most uncertainty about t0 that we allow for. It excuses one login, or four writes on a 50 ms path."""
 
@@ -43,28 +42,28 @@ class LoginCounts:
 @checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)
 def check(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` logins and at most `bound` Locust requests were bad, except those in flight at t0."""
-    return worst_finding([_judge_logins(recorded, client, bound) for client in recorded.clients_for(PATH)])
+    return worst_finding([_judge_logins(recorded, client, bound) for client in recorded.clients_for(LOGIN_PATH)])
 
 
 def _judge_logins(recorded: Round, client: Client, bound: float) -> Finding:
     """Judge the logins of one client."""
-    counted = count_logins(recorded, client.path)
+    logins = count_logins(recorded, client.path)
     noun = "requests of Locust" if client.path == LOCUST_PATH else "logins"
-    failed = len(counted.failed)
+    failed = len(logins.failed)
     if failed > bound:
-        errors = count_error_codes(counted.failed)
-        fact = Fact(What.LOGINS_FAILED, [client.title], count=failed, of=counted.attempted, errors=errors, detail=noun)
+        errors = count_error_codes(logins.failed)
+        fact = Fact(What.LOGINS_FAILED, [client.title], count=failed, of=logins.attempted, errors=errors, detail=noun)
         return Finding.of("fail", failed, fact)
     if too_few_operations := why_too_few_operations(recorded, client.path, recorded.fault_at):
         return unknown(too_few_operations)
-    in_flight = f"{len(counted.in_flight)} failed in flight"
-    why = f"{counted.attempted} {noun}, {in_flight}, availability {counted.availability:.3%}"
+    in_flight = f"{len(logins.in_flight)} failed in flight"
+    why = f"{logins.attempted} {noun}, {in_flight}, availability {logins.availability:.3%}"
     if client.blind_interval_ms:  # the logins were so far apart that an outage could fit between two of them
         return Finding.of("not timed", failed, why, Fact(What.SPARSE, ms=client.blind_interval_ms, detail="they"))
     return Finding("pass", failed, why)
 
 
-def count_logins(recorded: Round, path: str = PATH) -> LoginCounts:
+def count_logins(recorded: Round, path: str = LOGIN_PATH) -> LoginCounts:
     """Split a round's bad logins into those in flight and the others. The path `LOCUST_PATH` selects Locust's requests.
 
     The victim dies between the start of the injection and t0, and a login that was open in that span was in flight.
@@ -119,9 +118,9 @@ def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
         operations = (op for path in paths for op in recorded.clients_for(path)[0].operations if op.start > t0)
         fact = Fact(What.OPERATIONS_FAILED, count=failed, errors=count_error_codes(operations), detail=counts)
         return Finding.of("fail", failed, fact)
-    thin = [reason for path in paths if (reason := why_too_few_operations(recorded, path, t0))]
-    if thin:
-        return unknown("; ".join(thin))
+    too_few = [reason for path in paths if (reason := why_too_few_operations(recorded, path, t0))]
+    if too_few:
+        return unknown("; ".join(too_few))
     return Finding("pass", failed, f"{len(paths)} paths, longest outage {max(each.ms for each in outages):g} ms")
 
 

@@ -1,9 +1,15 @@
-"""Measures how far from the fault the lost writes were acknowledged."""
+"""Measures how far in time from the fault the lost writes were acknowledged.
+
+An asynchronous replica may lose the last moments before a crash, so a promise can bound this distance. It counts from
+t0, when the round's fault took effect. Two kinds of round have no single t0: a *storm* injects many faults, and a
+*maintenance* runs the user's own command, such as an upgrade. A store is one replicated database.
+"""
 
 from __future__ import annotations
 
 from itertools import pairwise
 from math import inf
+from typing import NamedTuple
 
 from chaosblink.history import (
     MAINTENANCE,
@@ -18,31 +24,40 @@ IN_FLIGHT_MS = 100.0
 """A write acknowledged this shortly before a partition may be lost, because the partition drops its replication."""
 
 
-def loss_distance(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
-    """Return how far from t0 (ms) writes were lost on the allowed side, and how many were lost on the other side.
+class LossDistance(NamedTuple):
+    """Where the lost writes lie, relative to the fault."""
+
+    farthest_ms: float
+    """The distance of the farthest one on the side of the fault on which loss is allowed."""
+    on_wrong_side: int = 0
+    """How many lie on the other side."""
+
+
+def loss_distance(recorded: Round, lost: set[str], allowed_side: str) -> LossDistance:
+    """Locate the writes with these ids. Loss is allowed `before`, `after` or `around` the fault.
 
     A write counts as acknowledged when its operation ends, because only then can the client rely on it.
     """
     lost_writes = [op for op in recorded.all_writes if op.id in lost]
     is_maintenance = any(event.kind == MAINTENANCE for event in recorded.events)
     if is_maintenance:
-        return _ms_from_interruptions(recorded, lost_writes), 0
+        return LossDistance(_ms_from_interruptions(recorded, lost_writes))
     is_storm = any("waves" in event.data for event in recorded.events)
     if is_storm:
-        return _ms_from_nearest_fault(recorded, lost_writes), 0
+        return LossDistance(_ms_from_nearest_fault(recorded, lost_writes))
 
     # A cloud provider may act long after our command, so the victim's last answer dates the fault better.
-    hit_at = recorded.proof.get("last_answer", recorded.fault_at)
-    offsets_ms = [ns_to_ms(op.end - hit_at) for op in lost_writes]  # negative before the fault
-    if side == "around":
-        return max(map(abs, offsets_ms), default=0.0), 0
-    if side == "before":
+    t0 = recorded.proof.get("last_answer", recorded.fault_at)
+    offsets_ms = [ns_to_ms(op.end - t0) for op in lost_writes]  # negative before the fault
+    if allowed_side == "around":
+        return LossDistance(max(map(abs, offsets_ms), default=0.0))
+    if allowed_side == "before":
         servers = {op.server for op in lost_writes}
         surely_dead_at = {server: recorded.killed_at(server) + recorded.t0_uncertainty_ns for server in servers}
         too_late = sum(op.end > surely_dead_at[op.server] for op in lost_writes)
-        return max((-ms for ms in offsets_ms if ms <= 0), default=0.0), too_late
+        return LossDistance(max((-ms for ms in offsets_ms if ms <= 0), default=0.0), on_wrong_side=too_late)
     too_early = sum(ms < -IN_FLIGHT_MS for ms in offsets_ms)
-    return max((ms for ms in offsets_ms if ms > 0), default=0.0), too_early
+    return LossDistance(max((ms for ms in offsets_ms if ms > 0), default=0.0), on_wrong_side=too_early)
 
 
 def fault_times_in_store(recorded: Round, store: str, *steps: str) -> list[int]:

@@ -37,7 +37,11 @@ def maintenance_data(recorded: Round) -> dict[str, Any]:
 
 def server_changes(before: Servers, after: Servers) -> dict[str, str]:
     """Return what has happened to each server that is not as it was."""
-    return {key: how for key in {**before, **after} if (how := _describe_change(before.get(key), after.get(key)))}
+    return {
+        server: how
+        for server in {**before, **after}
+        if (how := _describe_change(before.get(server), after.get(server)))
+    }
 
 
 def _describe_change(old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> str:
@@ -64,7 +68,7 @@ def maintenance_succeeds(recorded: Round, bound: float) -> Finding:  # noqa: ARG
     maintenance = maintenance_data(recorded)
     if "ends" not in maintenance:
         return unknown(maintenance.get("unfinished", "the end of the maintenance was not recorded"))
-    title = maintenance["begins"]
+    title = maintenance["begins"]  # the event that marks the start names the maintenance
     failure = maintenance["ends"]  # empty after a success
     if failure:
         return Finding.of("fail", 1, Fact(What.MAINTENANCE_FAILED, detail=f"{title} {failure}"))
@@ -74,11 +78,11 @@ def maintenance_succeeds(recorded: Round, bound: float) -> Finding:  # noqa: ARG
 @checks(HISTORY, PATIENT_WRITES, TIMELINE, T0, wrong_data="two leaders", needs_servers=True)
 def leaders_take_turns(recorded: Round, bound: float, stores: str) -> Finding:
     """Check that the replaced leaders of these stores acknowledge at most `bound` writes. Each may lead again."""
-    found = [
+    findings = [
         judge_single_leader(recorded, leadership_of(recorded, each), bound, may_return=True)
         for each in recorded.stores(stores)
     ]
-    return outage.worst_finding(found) if found else unknown(f"no client wrote to {stores}")
+    return outage.worst_finding(findings) if findings else unknown(f"no client wrote to {stores}")
 
 
 @checks(STOCK_WRITES, TIMELINE, T0, kind=Kind.OUTAGE)

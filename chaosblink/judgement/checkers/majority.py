@@ -1,4 +1,8 @@
-"""Checks that a store acknowledges no write while most of its servers are dead."""
+"""Checks that a store acknowledges no write while most of its servers are dead.
+
+It judges one round, whose fault killed those servers (the victims). Our observer keeps asking each server for its role;
+the role in such an event is empty if no reply came.
+"""
 
 from __future__ import annotations
 
@@ -19,26 +23,29 @@ def no_majority(recorded: Round, bound: float) -> Finding:
 
     That time begins when the last victim dies. It ends when the first victim answers again, because it may then vote.
     """
-    gone = _last_death(recorded)
-    if gone is None:
+    majority_lost_at = _last_death(recorded)
+    if majority_lost_at is None:
         return unknown("it was not recorded when each victim died")
-    back = _first_return(recorded, gone)
-    if back is None:
+    majority_back_at = _first_return(recorded, majority_lost_at)
+    if majority_back_at is None:
         return unknown("no victim was recorded as down and then up again")
-    gone += recorded.t0_uncertainty_ns  # the time of a death is only known to within this many ns
+    majority_lost_at += recorded.t0_uncertainty_ns
     writes = [op for op in recorded.our_writes if store_of(op.path) == recorded.store]
-    meanwhile = [op for op in writes if op.start > gone and op.end < back]
+    meanwhile = [op for op in writes if op.start > majority_lost_at and op.end < majority_back_at]
     acknowledged = [op.id for op in meanwhile if op.outcome == "ok"]
-    window = ns_to_ms(back - gone)
+    length_ms = ns_to_ms(majority_back_at - majority_lost_at)
     if len(acknowledged) > bound:
-        fact = Fact(What.NO_MAJORITY, count=len(acknowledged), ms=window, ids=acknowledged)
+        fact = Fact(What.NO_MAJORITY, count=len(acknowledged), ms=length_ms, ids=acknowledged)
         return Finding.of("fail", len(acknowledged), fact)
-    tried = sum(gone < op.start < back for op in writes if client_kind_of(op.path) not in PATIENT_KINDS)
+    # A patient client, which has no deadline, does not count here.
+    tried = sum(
+        majority_lost_at < op.start < majority_back_at for op in writes if client_kind_of(op.path) not in PATIENT_KINDS
+    )
     if tried < MIN_TRIED_WRITES:
         return unknown(
-            f"only {tried} writes were tried in the {window:g} ms without a majority ({MIN_TRIED_WRITES} needed)"
+            f"only {tried} writes were tried in the {length_ms:g} ms without a majority ({MIN_TRIED_WRITES} needed)"
         )
-    return Finding("pass", len(acknowledged), f"{tried} writes tried in {window:g} ms without a majority")
+    return Finding("pass", len(acknowledged), f"{tried} writes tried in {length_ms:g} ms without a majority")
 
 
 def _last_death(recorded: Round) -> int | None:
@@ -47,15 +54,19 @@ def _last_death(recorded: Round) -> int | None:
     return max(times) if times and None not in times else None
 
 
-def _first_return(recorded: Round, gone: int) -> int | None:
+def _first_return(recorded: Round, last_death: int) -> int | None:
     """Return when a silent victim answered again (ns): the earliest possible moment of that answer."""
-    away: set[str] = set()
+    silent_victims: set[str] = set()
     for event in recorded.events:
         data = event.data
-        if event.kind != "role" or data["instance"] not in recorded.settings.get("victims", []) or event.at <= gone:
+        if (
+            event.kind != "role"
+            or data["instance"] not in recorded.settings.get("victims", [])
+            or event.at <= last_death
+        ):
             continue
         if not data["role"]:
-            away.add(str(data["instance"]))
-        elif data["instance"] in away:
+            silent_victims.add(str(data["instance"]))
+        elif data["instance"] in silent_victims:
             return query_sent_at(event)
     return None

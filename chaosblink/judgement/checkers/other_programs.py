@@ -1,4 +1,8 @@
-"""Measures how much of our machine's CPU other programs or a hypervisor took during a round."""
+"""Measures how much of our machine's CPU other programs or a hypervisor took during a round.
+
+A round is one injected fault, which took effect at t0. Our observer samples the CPU into the round's events: `percent`
+is the use since the previous sample, with 100 for one whole core, and `cores` is their number.
+"""
 
 from __future__ import annotations
 

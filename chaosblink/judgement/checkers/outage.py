@@ -1,8 +1,8 @@
-"""Defines an outage, and compares it with a bound. Every checker, table and graph takes its figure from here.
+"""The checkers that compare a client's time without service with a bound.
 
-A client is down while its requests are waiting and none succeeds, whether they fail or are held. A path is one client's
-route to one store, such as `vault/fresh`. t0 is the moment at which the fault took effect. A prober is a client that
-starts operations at a fixed rate, without waiting for earlier ones.
+They judge one round, whose fault took effect at t0. A path names one client and its route, such as `vault/fresh`.
+`client_outage` measures the `Outage`, whose `failures` say when operations were bad: a client may be served between its
+failures, or hang without any. A time is "not timed" if our clients probed too rarely to tell whether it kept its bound.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.client_outage import Outage, outage_of
 from chaosblink.judgement.checkers.coverage import why_too_few_operations
 from chaosblink.judgement.checkers.facts import BACK_ONLY_AFTER_UNDO, Fact, What, group_errors
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
@@ -32,43 +32,61 @@ def _clients_of_paths(recorded: Round, paths: Sequence[str]) -> list[Client]:
 
 
 def worst_finding(findings: Sequence[Finding]) -> Finding:
-    """Return one finding for several paths: the worst verdict, the largest value, every reason."""
+    """Combine several findings: the worst verdict with all its reasons, and the largest figure unless one lacks it."""
     verdict: Judgement = min((finding.verdict for finding in findings), key=WORST_FIRST.index, default="unknown")
-    measured = [finding.measured for finding in findings]
-    known = [value for value in measured if value is not None]
-    why = "; ".join(finding.why for finding in findings if finding.verdict == verdict and finding.why)
-    facts = [fact for finding in findings if finding.verdict == verdict for fact in finding.facts_or_note]
-    return Finding(verdict, max(known) if known and len(known) == len(measured) else None, why, facts=facts)
+    worst = [finding for finding in findings if finding.verdict == verdict]
+    figures = [finding.measured for finding in findings if finding.measured is not None]
+    largest = max(figures, default=None) if len(figures) == len(findings) else None
+    why = "; ".join(finding.why for finding in worst if finding.why)
+    return Finding(verdict, largest, why, facts=[fact for finding in worst for fact in finding.facts_or_note])
 
 
-def judge_outage(recorded: Round, client: Client, bound: float, healed: int | None = None) -> Finding:
-    """Compare a client's outage with the bound, counting from `healed` (ns) if given, else from t0."""
-    since = recorded.fault_at if healed is None else healed
-    found = outage_of(client, since)
-    ms, errors = found.judged_ms(recorded, bound), group_errors(op for op in client.operations if op.end > since)
-    fact = partial(Fact, clients=[client.title], ms=ms, limit_ms=bound, errors=errors)
-    if not found.ended:
-        return Finding.of("fail" if ms > bound else "unknown", None, fact(What.NOT_BACK, detail=found.failures.why))
-    if healed is None and (aided := fate_if_down_at_undo(recorded, client)):
-        return Finding.of("fail", ms, fact(What.DOWN_AT_UNDO, needed_undo=aided == BACK_ONLY_AFTER_UNDO))
-    if found.ms <= bound < ms:
-        return compare_with_bound(client, ms, bound, fact(What.UNSTEADY, was_ms=found.ms))
+def judge_outage(recorded: Round, client: Client, bound: float, fault_ended_at: int | None = None) -> Finding:
+    """Compare a client's outage with the bound. It counts from `fault_ended_at` (ns) if that is given, else from t0."""
+    counts_from_t0 = fault_ended_at is None
+    since = recorded.fault_at if fault_ended_at is None else fault_ended_at
+    outage = outage_of(client, since)
+    ms = outage.judged_ms(recorded, bound)
+    errors = group_errors(op for op in client.operations if op.end > since)
+    complaint = partial(Fact, clients=[client.title], ms=ms, limit_ms=bound, errors=errors)
 
-    back, back_ms = What.BACK if healed is None else What.BACK_AFTER_END, found.failures.recovery_ms
-    if recorded.rules.counts_held_requests and bound:
-        back_ms = next((end for start, end in found.spans if start == 0), 0.0)
+    if not outage.ended:
+        return Finding.of(
+            "fail" if ms > bound else "unknown", None, complaint(What.NOT_BACK, detail=outage.failures.why)
+        )
+    if counts_from_t0 and (fate := fate_if_down_at_undo(recorded, client)):
+        return Finding.of("fail", ms, complaint(What.DOWN_AT_UNDO, needed_undo=fate == BACK_ONLY_AFTER_UNDO))
+    if outage.ms <= bound < ms:  # the outage was short, but failures went on
+        return compare_with_bound(client, ms, bound, complaint(What.UNSTEADY, was_ms=outage.ms))
+
+    # The verdict now depends only on `ms`. The rest chooses the sentence: "was back after" or "was unavailable for".
+    back_after_ms = _first_back_after_ms(recorded, outage, bound)
+    sentence = What.BACK if counts_from_t0 else What.BACK_AFTER_END
     if ms > bound:
-        what = What.UNAVAILABLE if healed is None and ms == back_ms else back
-        return compare_with_bound(client, ms, bound, fact(what, was_ms=back_ms))
-    if thin := why_too_few_operations(recorded, client.path, found.failures.recovered_at):
-        return unknown(thin)
-    if recorded.rules.counts_held_requests and healed is None and ms != back_ms:
-        back = What.UNAVAILABLE
-    return compare_with_bound(client, ms, bound, Fact(back, [client.title], ms=ms, was_ms=back_ms))
+        if counts_from_t0 and ms == back_after_ms:
+            sentence = What.UNAVAILABLE
+        return compare_with_bound(client, ms, bound, complaint(sentence, was_ms=back_after_ms))
+    if why := why_too_few_operations(recorded, client.path, outage.failures.recovered_at):
+        return unknown(why)
+    if recorded.rules.counts_held_requests and counts_from_t0 and ms != back_after_ms:
+        sentence = What.UNAVAILABLE
+    return compare_with_bound(client, ms, bound, Fact(sentence, [client.title], ms=ms, was_ms=back_after_ms))
+
+
+def _first_back_after_ms(recorded: Round, outage: Outage, bound: float) -> float:
+    """Return when a client was first served again; 0 if it was served at once, even if it was down later."""
+    only_failures_count = not recorded.rules.counts_held_requests or not bound  # in older rounds, or if none may occur
+    if only_failures_count:
+        return outage.failures.recovery_ms
+    return next((end for start, end in outage.spans if start == 0), 0.0)
 
 
 def compare_with_bound(client: Client, ms: float, bound: float, fact: Fact | str) -> Finding:
-    """Compare a time without service with its bound; not timed if the prober's interval could hide the difference."""
+    """Compare a time without service with its bound.
+
+    If the client probes rarely, the time is uncertain by `blind_interval_ms`. If that could tip the result, the finding
+    is not timed.
+    """
     if ms - client.blind_interval_ms > bound:
         return Finding.of("fail", ms, fact)
     if max(ms, client.blind_interval_ms) > bound:
@@ -88,28 +106,31 @@ def each_outage(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
 
 def _judge_longest_interruption(recorded: Round, client: Client, bound: float) -> Finding:
     """Compare a client's longest interruption with the bound."""
-    found, path = outage_of(client, recorded.fault_at), client.title
-    longest = found.judged_longest_ms(recorded, bound)
-    if longest > bound:
-        return compare_with_bound(client, longest, bound, Fact(What.INTERRUPTED, [path], ms=longest, limit_ms=bound))
-    if not found.failures.recovered:
-        return unknown(found.failures.why)
-    if found.down_at_end:
-        return unknown(f"the recording of {path} ends while it is unavailable")
-    if thin := why_too_few_operations(recorded, found.path, found.failures.recovered_at):
-        return unknown(thin)
-    times = f"{len(found.spans)} times, for up to {longest:g} ms" if longest else "at no time"
-    return compare_with_bound(client, longest, bound, f"{path} was unavailable {times}")
+    outage = outage_of(client, recorded.fault_at)
+    title = client.title
+    longest_ms = outage.judged_longest_ms(recorded, bound)
+    if longest_ms > bound:
+        return compare_with_bound(
+            client, longest_ms, bound, Fact(What.INTERRUPTED, [title], ms=longest_ms, limit_ms=bound)
+        )
+    if not outage.failures.recovered:
+        return unknown(outage.failures.why)
+    if outage.down_at_end:
+        return unknown(f"the recording of {title} ends while it is unavailable")
+    if why := why_too_few_operations(recorded, outage.path, outage.failures.recovered_at):
+        return unknown(why)
+    times = f"{len(outage.spans)} times, for up to {longest_ms:g} ms" if longest_ms else "at no time"
+    return compare_with_bound(client, longest_ms, bound, f"{title} was unavailable {times}")
 
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.RECOVERY)
 def after_heal(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Check that each of `paths` is back within `bound` ms after the fault ends. A path that was back before has 0."""
-    healed = recorded.reverted_at
-    if healed is None:
+    fault_ended_at = recorded.reverted_at
+    if fault_ended_at is None:
         return unknown("the end of the fault was not recorded")
     return worst_finding(
-        [judge_outage(recorded, client, bound, healed) for client in _clients_of_paths(recorded, paths)]
+        [judge_outage(recorded, client, bound, fault_ended_at) for client in _clients_of_paths(recorded, paths)]
     )
 
 

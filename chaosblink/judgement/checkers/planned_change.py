@@ -58,30 +58,30 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     summary += f" (allowed: {bound:g} % or {ALWAYS_ALLOWED_MS / 1000:g} s)"
     allowed_ms = max(crash_ms * bound / 100, ALWAYS_ALLOWED_MS)
     fact = Fact(What.SHARE_OF_CRASH, ms=planned_ms, was_ms=crash_ms, limit_ms=allowed_ms, detail=summary)
-    allowed_on_slow_machine = extended_bound_ms(allowed_ms, median(each.untimed_ms for each in switchovers))
+    allowed_on_slow_machine = extended_bound_ms(allowed_ms, median(each.slow_or_stalled_ms for each in switchovers))
     if planned_ms <= allowed_on_slow_machine:
         return Finding.of("not timed", percent, fact, "the machine was slow meanwhile")
     slower_half = [each for each in switchovers if each.ms >= planned_ms]
-    if all(each.starved for each in slower_half):
+    if all(each.no_idle_cpu for each in slower_half):
         return Finding("not timed", percent, too_small=True).plus(fact, MACHINE_TOO_SMALL_TEXT)
-    if all(each.full_before for each in slower_half):
+    if all(each.cores_were_full for each in slower_half):
         return Finding.of("not timed", percent, fact, CORES_WERE_FULL_TEXT)
     return Finding.of("fail", percent, fact)
 
 
 @dataclass(frozen=True, slots=True)
 class _Downtime:
-    """The downtime of the worst path in one round, and how much of it does not count."""
+    """The downtime of one round's worst client, and what our own machine did meanwhile."""
 
     ms: float
-    untimed_ms: float
+    slow_or_stalled_ms: float
     """The part of it in which the machine was slow, or our clients stood still."""
     stalled_ms: float
     """The part of it in which our clients stood still."""
-    late_clients: bool
-    starved: bool
+    clients_were_late: bool
+    no_idle_cpu: bool
     """Whether the machine was slow and had no idle CPU meanwhile."""
-    full_before: bool
+    cores_were_full: bool
     """Whether its cores were full before the fault."""
     outline: Round
     """The round without its recordings."""
@@ -92,31 +92,33 @@ def _without_stalls(crashes: list[_Downtime]) -> list[_Downtime]:
 
     A stall of our clients lengthens a crash, which would make the planned change look cheap.
     """
-    if on_time := [each for each in crashes if not each.late_clients]:
+    if on_time := [each for each in crashes if not each.clients_were_late]:
         return on_time
     return [replace(each, ms=each.ms - each.stalled_ms) for each in crashes]
 
 
 def _downtimes_of_experiment(experiment: Path, paths: tuple[str, ...]) -> list[_Downtime]:
     """Return the downtime of each round that counts, in the folder of an experiment."""
-    costs = [cost for folder in sorted(experiment.glob("round-*")) if (cost := _downtime_of_round(folder, paths))]
-    left_out = superseded_round_numbers(each.outline for each in costs)
-    return [_prefer_timed_attempt(each, costs) for each in costs if each.outline.number not in left_out]
+    downtimes = [
+        downtime for folder in sorted(experiment.glob("round-*")) if (downtime := _downtime_of_round(folder, paths))
+    ]
+    left_out = superseded_round_numbers(each.outline for each in downtimes)
+    return [_prefer_timed_attempt(each, downtimes) for each in downtimes if each.outline.number not in left_out]
 
 
-def _prefer_timed_attempt(cost: _Downtime, all_costs: list[_Downtime]) -> _Downtime:
+def _prefer_timed_attempt(downtime: _Downtime, all_downtimes: list[_Downtime]) -> _Downtime:
     """Return an earlier attempt in place of a repeat, if only the repeat's outage fell on a slow machine."""
-    repeat = cost.outline
-    repeats_an_untimed_round = repeat.settings.get("retimes")
+    repeat = downtime.outline
+    repeats_a_slow_round = repeat.settings.get("retimes")
     # Rounds that an older release recorded lack the rule `counts_held_requests`, and keep the verdict that they had.
-    if not (repeat.rules.counts_held_requests and repeats_an_untimed_round and cost.untimed_ms):
-        return cost
-    for attempt in all_costs:
+    if not (repeat.rules.counts_held_requests and repeats_a_slow_round and downtime.slow_or_stalled_ms):
+        return downtime
+    for attempt in all_downtimes:
         original = attempt.outline.repeats or attempt.outline.number
         is_incomplete = "own_trouble" in attempt.outline.settings
-        if original == repeat.repeats and not attempt.untimed_ms and not is_incomplete:
+        if original == repeat.repeats and not attempt.slow_or_stalled_ms and not is_incomplete:
             return attempt
-    return cost
+    return downtime
 
 
 @cache
@@ -136,10 +138,10 @@ def _downtime_of_round(folder: Path, paths: tuple[str, ...]) -> _Downtime | None
     downtime = max((spans_to_clock_ns(spans, recorded.t0) for spans in spans_by_path), key=total_ms)
     return _Downtime(
         ms=total_ms(downtime),
-        untimed_ms=ns_to_ms(ns_in_common(slow_or_stalled_spans(recorded), downtime)),
+        slow_or_stalled_ms=ns_to_ms(ns_in_common(slow_or_stalled_spans(recorded), downtime)),
         stalled_ms=ns_to_ms(ns_in_common(client_stalls(recorded), downtime)),
-        late_clients=bool(describe_disturbance(recorded)),
-        starved=had_no_idle_cpu(recorded, downtime),
-        full_before=cores_full_before_fault(recorded),
+        clients_were_late=bool(describe_disturbance(recorded)),
+        no_idle_cpu=had_no_idle_cpu(recorded, downtime),
+        cores_were_full=cores_full_before_fault(recorded),
         outline=recorded.outline(),
     )

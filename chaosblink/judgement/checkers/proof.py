@@ -1,8 +1,8 @@
-"""Checks the round itself: the recording counts, the fault hit, redundancy is back, and the fault is fully undone.
+"""Checks the round itself: its fault hit, the fault is fully undone, and its recording is dense enough to count.
 
-In the timeline, a fault is `injecting`, then `bitten` once it is proven to have taken effect (t0), `reverted` when it
-is undone, and `healed` once no trace is left. It has `lapsed` if it ended early, and `residue` is what it left behind.
-Its *victims* are the servers that it hits. `recorded.settings` is the content of the round's round.json.
+In the timeline, a fault is `injecting`, then `bitten` once it is proven to have taken effect, and `healed` once no
+trace is left. It has `lapsed` if it ended early, and `residue` is what it left behind. Its *victims* are the servers
+that it hits. `recorded.settings` is the content of the round's round.json.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ from chaosblink.recording.files import HISTORY, TIMELINE
 @checks(TIMELINE, kind=Kind.PROOF)
 def check(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` victims lack proof that the fault hit them. Otherwise the finding is unknown."""
-    bites = recorded.fault_events("bitten")
-    if not bites:
+    took_effect = recorded.fault_events("bitten")
+    if not took_effect:
         return unknown("there is no proof that the fault hit")
-    proven_faults = {bite.data.get("id") for bite in bites}
+    proven_faults = {event.data.get("id") for event in took_effect}
     if failed := [
         event.data for event in recorded.fault_events("injecting") if event.data.get("id") not in proven_faults
     ]:
@@ -39,7 +39,7 @@ def check(recorded: Round, bound: float) -> Finding:
     victims = [str(victim) for victim in recorded.settings.get("victims", [])]
     if not victims:
         return unknown("round.json names no victim")
-    hit = {name for bite in bites for name in proven_victims(bite.data.get("proof") or {})}
+    hit = {name for event in took_effect for name in proven_victims(event.data.get("proof") or {})}
     unproven = [victim for victim in victims if victim not in hit]
     if len(unproven) > bound:
         return Finding("unknown", len(unproven), f"no proof that the fault hit {join_names(unproven)}")
@@ -65,18 +65,20 @@ def _has_evidence(entry: dict[str, Any]) -> bool:
 @checks(TIMELINE)
 def residue(recorded: Round, bound: float) -> Finding:
     """Check that `residue` in round.json is empty, and that the timeline last reports the fault as `healed`."""
-    left = recorded.settings.get("residue")
-    if left is None:
+    leftovers = recorded.settings.get("residue")
+    if leftovers is None:
         return unknown("round.json does not say whether the fault is completely undone")
-    if len(left) > bound:
-        return Finding.of("fail", len(left), Fact(What.RESIDUE, ids=[*map(str, left)]))
-    last = [*recorded.fault_events("healed"), *recorded.fault_events("residue")]
-    if not last:
+    if len(leftovers) > bound:
+        return Finding.of("fail", len(leftovers), Fact(What.RESIDUE, ids=[*map(str, leftovers)]))
+    endings = [*recorded.fault_events("healed"), *recorded.fault_events("residue")]
+    if not endings:
         return unknown("the end of the fault was not recorded, so it may still be active")
-    ended = max(last, key=lambda event: event.at)
-    if ended.data["event"] == "residue":
-        return Finding.of("fail", 1, Fact(What.NOT_UNDONE, detail=str(ended.data.get("proof") or ended.data)))
-    return Finding("pass", len(left), "nothing is left")
+    last_ending = max(endings, key=lambda event: event.at)
+    if last_ending.data["event"] == "residue":
+        return Finding.of(
+            "fail", 1, Fact(What.NOT_UNDONE, detail=str(last_ending.data.get("proof") or last_ending.data))
+        )
+    return Finding("pass", len(leftovers), "nothing is left")
 
 
 @checks(HISTORY, TIMELINE, T0, sampled=False)
@@ -92,14 +94,18 @@ def recording(recorded: Round, bound: float) -> Finding:
     gaps: list[Fact | str] = [
         why for path in paths if (why := why_too_few_operations(recorded, path, recovered_at[path]))
     ]
-    if unloaded := why_load_is_unproven(recorded):
-        gaps.append(unloaded)
+    if load_problem := why_load_is_unproven(recorded):
+        gaps.append(load_problem)
     gaps += describe_truncated_files(recorded)
 
     shares = [count_operations(recorded, path, recovered_at[path]).issued_share for path in paths]
-    skipped = round(100 * (1 - min(shares)), 1)
+    skipped_percent = round(100 * (1 - min(shares)), 1)
     if gaps:
-        return Finding.of("unknown", skipped, *gaps)
-    if skipped > bound:
-        return Finding.of("unknown", skipped, f"{skipped:g} % of due operations were not issued")
-    return Finding("pass", skipped, f"{len(paths)} paths checked, at most {skipped:g} % of due operations not issued")
+        return Finding.of("unknown", skipped_percent, *gaps)
+    if skipped_percent > bound:
+        return Finding.of("unknown", skipped_percent, f"{skipped_percent:g} % of due operations were not issued")
+    return Finding(
+        "pass",
+        skipped_percent,
+        f"{len(paths)} paths checked, at most {skipped_percent:g} % of due operations not issued",
+    )

@@ -1,12 +1,12 @@
 """Finds *relapses*: rare failures that keep coming after a client has recovered, as those of one stuck worker do.
 
-A client counts as recovered after a *window* of about 50 good operations in a row (3 to 10 s), and such failures leave
-room for that. One or two of them prove nothing, and a pool's stale connections stop failing by themselves. So the
-running round keeps watching while `reasons_to_keep_watching` gives a reason. If it gives up, `lasting_relapses` names
-the clients that still fail.
+A client counts as recovered after about 50 good operations in a row (3 to 10 s), and such failures leave room for that.
+One or two of them prove nothing, and a pool's stale connections stop failing by themselves. So a running round keeps
+watching while there are `reasons_to_keep_watching`. If it gives up, `lasting_relapses` names the clients that still
+fail.
 
-`begun` is when the fault began, and `since` is when the clients had recovered (both in ns). A path that begins with
-USER_PATH_PREFIX sends requests to the user's own application.
+`injected_at` is when the fault began, and `recovered_at` is when all clients had recovered (both in ns). A client is
+known by its path. One that begins with USER_PATH_PREFIX sends requests to the user's own application.
 """
 
 from __future__ import annotations
@@ -42,43 +42,43 @@ SLOW_FAILURE_NS = 1_000_000_000
 
 @dataclass(frozen=True, slots=True)
 class Relapses:
-    """A client's failures with one reason that have not ceased, on `times` separate occasions."""
+    """A client's failures with one reason that have not ceased, on several separate `occasions`."""
 
     client: Client
     failures: list[Operation]
-    times: int
-    since: int
+    occasions: int
+    recovered_at: int
 
     def __str__(self) -> str:
-        later = [op for op in self.client.operations if op.start > self.since]
-        seconds = (later[-1].end - self.since) / 1e9
+        later = [op for op in self.client.operations if op.start > self.recovered_at]
+        seconds = (later[-1].end - self.recovered_at) / 1e9
         errors = errors_as_suffix(self.failures)
         share = f"{len(self.failures)} of {len(later)} operations in the {seconds:.0f} s after its recovery"
         return f"{self.client.title} failed as it did not before the fault, in {share}{errors}"
 
 
-def lasting_relapses(clients: Collection[Client], begun: int, since: int) -> dict[str, str]:
-    """Return a sentence for each path whose relapses after `since` keep coming. The fault began at `begun` (ns)."""
+def lasting_relapses(clients: Collection[Client], injected_at: int, recovered_at: int) -> dict[str, str]:
+    """Return a sentence for each path whose relapses after `recovered_at` keep coming."""
     return {
         each.client.path: str(each)
-        for each in _ongoing_relapses(clients, begun, since)
-        if each.times >= MIN_LASTING_RELAPSES
+        for each in _ongoing_relapses(clients, injected_at, recovered_at)
+        if each.occasions >= MIN_LASTING_RELAPSES
     }
 
 
-def reasons_to_keep_watching(clients: Collection[Client], begun: int, since: int) -> list[str]:
+def reasons_to_keep_watching(clients: Collection[Client], injected_at: int, recovered_at: int) -> list[str]:
     """Return the reasons to watch these clients for longer."""
-    reasons = [str(relapses) for relapses in _ongoing_relapses(clients, begun, since)]
+    reasons = [str(relapses) for relapses in _ongoing_relapses(clients, injected_at, recovered_at)]
     for client in clients:
         probes_an_application = client.path.startswith(USER_PATH_PREFIX) and client.is_prober
-        if probes_an_application and (why := _too_few_good_requests(client, begun)):
+        if probes_an_application and (why := _too_few_good_requests(client, injected_at)):
             reasons.append(why)
     return reasons
 
 
-def _too_few_good_requests(client: Client, begun: int) -> str:
+def _too_few_good_requests(client: Client, injected_at: int) -> str:
     """Say so if an application's last failure is too recent to rule out a stuck worker; otherwise return nothing."""
-    after = [op for op in client.operations if op.end > begun]
+    after = [op for op in client.operations if op.end > injected_at]
     good_newest_first = list(takewhile(lambda op: op.outcome == "ok" or op.reason == TOO_SLOW, reversed(after)))
     count = len(good_newest_first)
     never_failed = count == len(after)
@@ -89,21 +89,25 @@ def _too_few_good_requests(client: Client, begun: int) -> str:
     return f"{client.title} has had only {count} good requests since its last failure"
 
 
-def _ongoing_relapses(clients: Collection[Client], begun: int, since: int) -> Iterator[Relapses]:
-    """Yield each client's failures after `since` that have a new reason, and have not ceased."""
-    bad = [op for each in clients for op in each.operations if op.outcome != "ok" and op.start > since]
+def _ongoing_relapses(clients: Collection[Client], injected_at: int, recovered_at: int) -> Iterator[Relapses]:
+    """Yield each client's failures after `recovered_at` that have a new reason, and have not ceased."""
+    bad = [op for each in clients for op in each.operations if op.outcome != "ok" and op.start > recovered_at]
     # Timeouts of our own clients point to a busy machine. Servers then time out on each other too, so any failure in
     # that time is explained. Timeouts of the user's application explain nothing, because it may hang by itself.
-    late = (op for op in bad if op.end - op.start >= SLOW_FAILURE_NS and not op.path.startswith(USER_PATH_PREFIX))
-    busy = merge_spans((op.start, op.end + MIN_WINDOW_NS) for op in late)
+    own_timeouts = (
+        op for op in bad if op.end - op.start >= SLOW_FAILURE_NS and not op.path.startswith(USER_PATH_PREFIX)
+    )
+    machine_was_busy = merge_spans((op.start, op.end + MIN_WINDOW_NS) for op in own_timeouts)
     for client in clients:
         after_start_up = dropwhile(lambda op: op.outcome != "ok", client.operations)
-        old_reasons = {TOO_SLOW, *(op.reason for op in after_start_up if op.end <= begun and op.outcome != "ok")}
-        unexplained = [op for op in bad if op.path == client.path and not ns_covered_by(busy, op.start, op.end + 1)]
+        old_reasons = {TOO_SLOW, *(op.reason for op in after_start_up if op.end <= injected_at and op.outcome != "ok")}
+        unexplained = [
+            op for op in bad if op.path == client.path and not ns_covered_by(machine_was_busy, op.start, op.end + 1)
+        ]
         for reason in sorted({op.reason for op in unexplained} - old_reasons):
             failures = [op for op in unexplained if op.reason == reason]
             occasions = merge_spans(((op.start, op.start) for op in failures), gap_ns=MIN_WINDOW_NS)
-            relapses = Relapses(client, failures, times=len(occasions), since=since)
+            relapses = Relapses(client, failures, occasions=len(occasions), recovered_at=recovered_at)
             if not _have_ceased(relapses):
                 yield relapses
 
@@ -112,7 +116,7 @@ def _have_ceased(relapses: Relapses) -> bool:
     """Return whether the client has been free of these failures for long enough."""
     last_failure = relapses.failures[-1].start
     quiet_ns = relapses.client.operations[-1].start - last_failure
-    several_gaps_ns = QUIET_GAPS * (last_failure - relapses.since) / relapses.times
-    longest_wait_ns = MAX_WAIT_NS if relapses.times > 1 else MAX_WAIT_FOR_SECOND_NS
+    several_gaps_ns = QUIET_GAPS * (last_failure - relapses.recovered_at) / relapses.occasions
+    longest_wait_ns = MAX_WAIT_NS if relapses.occasions > 1 else MAX_WAIT_FOR_SECOND_NS
     needed_ns = min(several_gaps_ns, longest_wait_ns)
     return quiet_ns >= max(needed_ns, MAX_WINDOW_NS)

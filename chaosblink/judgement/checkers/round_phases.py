@@ -1,4 +1,7 @@
-"""Computes a client's rate and latency before, during and after a fault, for the report."""
+"""Computes a client's rate and latency before, during and after a fault, for the report.
+
+A round is one injected fault, which took effect at t0 (ns). A client is known by its path, such as `login`.
+"""
 
 from __future__ import annotations
 
@@ -33,15 +36,17 @@ def service_by_phase(recorded: Round, path: str) -> dict[str, Phase] | None:
         return None
     t0 = recorded.t0
     operations = client.operations
-    last = operations[-1].start
+    last_start = operations[-1].start
     outage = outage_of(client, t0)
-    recovered_at = t0 + int(outage.failures.recovery_ms * 1e6) if outage.ended else last
+    recovered_at = t0 + int(outage.failures.recovery_ms * 1e6) if outage.ended else last_start
     redundant_at = t0 + int((recorded.settings.get("redundant_ms") or 0) * 1e6)
-    over = max(recovered_at, recorded.reverted_at or t0, redundant_at)
+    fault_over_at = max(recovered_at, recorded.reverted_at or t0, redundant_at)
     return {
         "before": _phase([op for op in operations if op.end <= t0], t0 - operations[0].start),
-        "during": _phase([op for op in operations if op.end > t0 and op.start <= over], min(over, last) - t0),
-        "after": _phase([op for op in operations if op.start > over], last - over),
+        "during": _phase(
+            [op for op in operations if op.end > t0 and op.start <= fault_over_at], min(fault_over_at, last_start) - t0
+        ),
+        "after": _phase([op for op in operations if op.start > fault_over_at], last_start - fault_over_at),
     }
 
 

@@ -48,17 +48,17 @@ def describe_missing_arrivals(recorded: Round) -> str:
     """Say for how long Locust's requests were recorded but not its people; nothing if a visit explains that time."""
     if not recorded.arrivals or LOCUST_PATH not in recorded.clients:
         return ""
-    sent = sorted(op.start for op in recorded.clients[LOCUST_PATH].operations)
-    if not sent:
+    send_times = sorted(op.start for op in recorded.clients[LOCUST_PATH].operations)
+    if not send_times:
         return ""
     due_times = sorted(each.due for each in recorded.arrivals)
     usual_gap = median([later - earlier for earlier, later in pairwise(due_times)] or [0])
     slowest_visit = max((each.end - each.due for each in recorded.arrivals if each.tries == 1), default=0)
-    tolerated = VISIT_NS + max(usual_gap, min(slowest_visit, VISIT_NS))
-    longest = _longest_time_without_visits(recorded, sent)
-    if longest <= tolerated:
+    tolerated_ns = VISIT_NS + max(usual_gap, min(slowest_visit, VISIT_NS))
+    longest_ns = _longest_time_without_visits(recorded, send_times)
+    if longest_ns <= tolerated_ns:
         return ""
-    return f"{ARRIVALS} is incomplete: it has no people for {longest / 1e9:.1f} s in which Locust sent requests"
+    return f"{ARRIVALS} is incomplete: it has no people for {longest_ns / 1e9:.1f} s in which Locust sent requests"
 
 
 def _longest_time_without_visits(recorded: Round, sent: list[int]) -> int:

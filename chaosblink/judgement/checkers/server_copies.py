@@ -1,4 +1,9 @@
-"""Compares what the clients wrote with what each server holds at the end of a round."""
+"""Compares what the clients wrote with what each server holds at the end of a round (one injected fault).
+
+Every write stores a unique id, as in Jepsen's set test, and a `FinalRead` lists the ids on one server. A *store* is one
+replicated database, and a *path* is one client's route to it, such as `redis-1/fresh`. A *patient* client is one
+without a deadline.
+"""
 
 from __future__ import annotations
 
@@ -22,11 +27,11 @@ from chaosblink.judgement.checkers.rounds import Round
 LEADER_ROLES = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""
 THROUGH_SERVICE, BY_DIRECT_WRITER = "written through the service", "by our direct writer"
-"""The ways of our own writes. The direct writer bypasses every proxy, so users need not share its losses."""
+"""The routes of our own writes. The direct writer bypasses every proxy, so users need not share its losses."""
 
 
 def describe_route(path: str) -> str:
-    """Return the way that a path's writes take, as words that follow their number."""
+    """Return the route that a path's writes take, as words that follow their number."""
     if path.startswith(USER_PATH_PREFIX):
         return f"through {store_of(path).removeprefix(USER_PATH_PREFIX)}"
     return BY_DIRECT_WRITER if client_kind_of(path) == PATIENT_DIRECT else THROUGH_SERVICE
@@ -55,22 +60,22 @@ class ServerCopy:
     duplicates: list[str]
     lost_plain: list[str] = field(default_factory=list)
     """Lost writes that did not wait for a replica. They are reported, but only confirmed writes are promised."""
-    ways: dict[str, int] = field(default_factory=dict)
-    """How many of the `lost` writes took each way."""
+    lost_by_route: dict[str, int] = field(default_factory=dict)
+    """How many of the `lost` writes took each route, as `describe_route` words it."""
 
     @property
     def wrong(self) -> set[str]:
-        """All ids that are lost or strange in this copy."""
-        return {*self.lost, *self.strange}
+        """All ids that are lost or unexpected in this copy."""
+        return {*self.lost, *self.unexpected}
 
     @property
-    def strange(self) -> list[str]:
+    def unexpected(self) -> list[str]:
         """The phantom, unwritten and duplicate ids. They are never allowed, even where some loss is."""
-        return [operation for ids in self.kinds.values() for operation in ids]
+        return [write_id for ids in self.unexpected_by_problem.values() for write_id in ids]
 
     @property
-    def kinds(self) -> dict[str, list[str]]:
-        """The strange ids by what is wrong with them."""
+    def unexpected_by_problem(self) -> dict[str, list[str]]:
+        """The unexpected ids by what is wrong with them."""
         return {
             "refused but stored": self.phantoms,
             "not written by any client": self.unwritten,
@@ -78,12 +83,14 @@ class ServerCopy:
         }
 
     def __str__(self) -> str:
-        if len(self.ways) > 1:
-            ways = ", ".join(f"{count} {way}" for way, count in self.ways.items())
+        if len(self.lost_by_route) > 1:
+            routes = ", ".join(f"{count} {route}" for route, count in self.lost_by_route.items())
         else:
-            ways = ", ".join(self.ways)
-        counts = [f"{len(self.lost)} lost ({ways or join_names(self.lost)})"] if self.lost else []
-        counts += [f"{len(ids)} {kind} ({join_names(ids)})" for kind, ids in self.kinds.items() if ids]
+            routes = ", ".join(self.lost_by_route)
+        counts = [f"{len(self.lost)} lost ({routes or join_names(self.lost)})"] if self.lost else []
+        counts += [
+            f"{len(ids)} {problem} ({join_names(ids)})" for problem, ids in self.unexpected_by_problem.items() if ids
+        ]
         return f"{self.instance} ({self.role or 'role unknown'}): " + ", ".join(counts)
 
 
@@ -98,7 +105,7 @@ class WriteTally:
 
 
 def skips_replica_wait(op: Operation) -> bool:
-    """Return whether a write did not wait for a replica, in an experiment that promises only confirmed writes."""
+    """Return whether a write is *plain*: it waits for no replica, in a round that promises only those that do."""
     return client_kind_of(op.path) == PATIENT_PLAIN
 
 
@@ -116,7 +123,7 @@ def compare_with_final_reads(
         held = Counter(read.ids)
         explained = held.keys() | set(
             read.removed
-        )  # `gaps_in_final_reads` reports the removed ids, so they do not count as lost
+        )  # `gaps_in_final_reads` reports the removed ids, so they are not lost
         lost = [each for each in acknowledged if each not in explained]
         return ServerCopy(
             store,
@@ -128,7 +135,7 @@ def compare_with_final_reads(
             unwritten=[each for each in held if each not in path_by_id],
             duplicates=[each for each, count in held.items() if count > 1 and each in path_by_id],
             lost_plain=[each for each in plain if each not in explained],
-            ways=dict(Counter(describe_route(path_by_id[each]) for each in lost)),
+            lost_by_route=dict(Counter(describe_route(path_by_id[each]) for each in lost)),
         )
 
     return [copy_in(read) for read in last_read_per_server(reads, store) if read.complete]
@@ -146,7 +153,10 @@ def last_read_per_server(reads: Iterable[FinalRead], store: str) -> list[FinalRe
 
 
 def gaps_in_final_reads(recorded: Round, store: str, copies: Mapping[str, int]) -> list[str]:
-    """Return the reasons why a store's final reads cannot prove that nothing was lost. `copies` is as in `check`."""
+    """Return the reasons why a store's final reads cannot prove that nothing was lost.
+
+    `copies` maps a component to the number of servers that must be read.
+    """
     component = store.partition("-")[0]  # the stores of a sharded component are called `<component>-<number>`
     needed = copies.get(component, 1)
     reads = last_read_per_server(recorded.final_reads, store)

@@ -1,8 +1,8 @@
 """Checks that a round begins and ends in normal service, by the errors and the latency of each client.
 
-It compares a client's last window with its last one before the fault. A window is about 50 operations, and lasts 3 to
-10 s. An operation is bad if it fails or is too slow. In this module, `begun` is when the fault's injection began, and
-`calm` is when every client had recovered (both in ns). A prober is a client that starts operations at a fixed rate.
+A round is one injected fault. The check compares a client's last window with its last one before the fault. A window is
+about 50 operations, and lasts 3 to 10 s. An operation is bad if it fails or is too slow. A prober is a client that
+starts operations at a fixed rate. All moments are in ns.
 """
 
 from __future__ import annotations
@@ -32,13 +32,13 @@ class Tolerance:
     quantile: float
     factor: float
     plus_ms: float
-    fewest: int
+    min_operations: int
     """The fewest operations that the later window needs for this comparison."""
 
 
 TOLERANCES = (
-    Tolerance("median", quantile=0.5, factor=3, plus_ms=100, fewest=5),
-    Tolerance("90th percentile", quantile=0.9, factor=3, plus_ms=750, fewest=1),
+    Tolerance("median", quantile=0.5, factor=3, plus_ms=100, min_operations=5),
+    Tolerance("90th percentile", quantile=0.9, factor=3, plus_ms=750, min_operations=1),
 )
 TOLERATED_FAILURES = 1
 """How many bad operations a window may have. The run waits for a clean window, but one may fail before it stops."""
@@ -54,30 +54,30 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
     `margin` is a factor on the tolerances for latency.
     """
     clients = list(recorded.clients.values())
-    begun = injection_start(recorded)
-    calm = time_all_recovered(clients, fault_over=max(recorded.fault_at, recorded.reverted_at or 0))
-    rare_failures = {
+    injected_at = injection_start(recorded)
+    all_recovered_at = time_all_recovered(clients, fault_over=max(recorded.fault_at, recorded.reverted_at or 0))
+    relapses_by_path = {
         path: Fact(What.RELAPSES, [path], detail=why) for path, why in paths_still_relapsing(recorded).items()
     }
 
     def trouble(client: Client) -> Fact | None:
         return (
-            outage_before_fault(client, begun)
-            or degradation_at_end(client, begun, calm, margin)
-            or rare_failures.get(client.path)
+            outage_before_fault(client, injected_at)
+            or degradation_at_end(client, injected_at, all_recovered_at, margin)
+            or relapses_by_path.get(client.path)
         )
 
-    worse = [fact for client in clients if (fact := trouble(client))]
-    if len(worse) > bound:
-        first_few = join_names([str(fact) for fact in worse])
-        return replace(Finding.of("fail", len(worse), *worse), why=first_few)
+    degradations = [fact for client in clients if (fact := trouble(client))]
+    if len(degradations) > bound:
+        first_few = join_names([str(fact) for fact in degradations])
+        return replace(Finding.of("fail", len(degradations), *degradations), why=first_few)
     if failed_baseline := [
-        str(fact) for client in clients if (fact := errors_in_last_window(client_until(client, begun)))
+        str(fact) for client in clients if (fact := errors_in_last_window(client_until(client, injected_at)))
     ]:
         return unknown(f"before the fault, {join_names(failed_baseline)}")
-    if thin := [why for each in clients if (why := _why_recording_too_short(recorded, each, begun))]:
-        return unknown(join_names(thin))
-    return Finding("pass", len(worse), f"{len(clients)} clients were served as well as before the fault")
+    if too_short := [why for each in clients if (why := _why_recording_too_short(recorded, each, injected_at))]:
+        return unknown(join_names(too_short))
+    return Finding("pass", len(degradations), f"{len(clients)} clients were served as well as before the fault")
 
 
 def paths_still_relapsing(recorded: Round) -> dict[str, str]:
@@ -102,21 +102,21 @@ def time_all_recovered(clients: Iterable[Client], fault_over: int) -> int:
     return max([fault_over, *(outage_of(each, fault_over).failures.recovered_at or 0 for each in clients)])
 
 
-def _why_recording_too_short(recorded: Round, client: Client, begun: int) -> str:
+def _why_recording_too_short(recorded: Round, client: Client, injected_at: int) -> str:
     """Return why a client's recording is too thin. A prober also needs a whole window before and after the fault."""
     if thin := why_too_few_operations(recorded, client.path, recorded.fault_at):
         return thin
     after = [op for op in client.operations if op.start > recorded.fault_at]
-    for side, operations in {"before": client_until(client, begun).operations, "after": after}.items():
+    for side, operations in {"before": client_until(client, injected_at).operations, "after": after}.items():
         ns = operations[-1].start - operations[0].start if operations else 0
         if client.is_prober and not fills_a_window(len(operations), ns):
             return f"{client.title} was recorded for only {ns_to_ms(ns):g} ms {side} the fault"
     return ""
 
 
-def outage_before_fault(client: Client, begun: int) -> Fact | None:
-    """Return for how long a client was without service before `begun` (ns); None if it was at most 3 s."""
-    before = client_until(client, begun)
+def outage_before_fault(client: Client, injected_at: int) -> Fact | None:
+    """Return for how long a client was without service before `injected_at` (ns); None if it was at most 3 s."""
+    before = client_until(client, injected_at)
     if sum(op.outcome != "ok" for op in before.operations) <= TOLERATED_FAILURES:
         return None
     first_success = before.operations[0].end
@@ -134,21 +134,20 @@ def errors_in_last_window(client: Client, strays: int = TOLERATED_FAILURES) -> F
     return Fact(What.FAILING, [client.title], count=bad, of=len(window), errors=group_errors(window))
 
 
-def degradation_at_end(client: Client, begun: int, calm: int, margin: float = 1.0) -> Fact | None:
-    """Return how a client's final service is worse than it was before `begun` (ns); None if it is not.
+def degradation_at_end(client: Client, injected_at: int, all_recovered_at: int, margin: float = 1.0) -> Fact | None:
+    """Return how a client's final service is worse than it was before `injected_at` (ns); None if it is not.
 
-    Operations before `calm` belong to the outage. With a `margin` below 1, only that share of each tolerance applies.
+    Operations before `all_recovered_at` belong to the outage. `margin` is a factor on each tolerance.
     """
     if errors := errors_in_last_window(client):
         return errors
-    before = client_until(client, begun)
+    before = client_until(client, injected_at)
     window = last_window(client.operations)
     # A client that waits for its answers is compared by kind of request. A prober has one kind, without a name.
-    waits_for_answers = bool(client.pause_ms)
-    baselines = before.by_request() if waits_for_answers else {"": last_window(before.operations)}
+    baselines = {"": last_window(before.operations)} if client.is_prober else before.by_request()
     for request, operations in client.by_request().items():
         name = client_label(client, request)
-        latest = latest_operations(operations, window[0].start, calm)
+        latest = latest_operations(operations, window[0].start, all_recovered_at)
         if len(latest) > TOLERATED_FAILURES and all(op.outcome != "ok" for op in latest):
             return Fact(What.FAILED_TO_THE_END, [name], errors=group_errors(latest))
         if slowdown := _latency_rise(name, baselines.get(request, ()), latest, margin):
@@ -156,13 +155,13 @@ def degradation_at_end(client: Client, begun: int, calm: int, margin: float = 1.
     return None
 
 
-def latest_operations(operations: Sequence[Operation], since: int, calm: int) -> list[Operation]:
-    """Return the operations from `since` (ns) on or, if they are rare, the last ones after `calm`."""
+def latest_operations(operations: Sequence[Operation], since: int, all_recovered_at: int) -> list[Operation]:
+    """Return the operations from `since` (ns) on or, if they are rare, the last ones after `all_recovered_at`."""
     later = [op for op in operations if op.start >= since]
     return (
         later
         if len(later) >= MIN_COMPARED_OPERATIONS
-        else [op for op in operations[-MIN_COMPARED_OPERATIONS:] if op.start > calm]
+        else [op for op in operations[-MIN_COMPARED_OPERATIONS:] if op.start > all_recovered_at]
     )
 
 
@@ -171,14 +170,21 @@ def _latency_rise(name: str, earlier: Sequence[Operation], later: Sequence[Opera
     before = sorted_latencies_ms(earlier)
     after = sorted_latencies_ms(later)
     for tolerance in TOLERANCES:
-        if not before or len(after) < tolerance.fewest:
+        if not before or len(after) < tolerance.min_operations:
             continue
-        was = quantile(before, tolerance.quantile)
-        now = quantile(after, tolerance.quantile)
-        tolerated_rise = (tolerance.factor - 1) * was + tolerance.plus_ms
-        allowed = was + margin * tolerated_rise
-        if now > allowed:
-            return Fact(What.STAYED_SLOW, [name], ms=now, was_ms=was, limit_ms=round(allowed), detail=tolerance.name)
+        before_ms = quantile(before, tolerance.quantile)
+        after_ms = quantile(after, tolerance.quantile)
+        tolerated_rise = (tolerance.factor - 1) * before_ms + tolerance.plus_ms
+        allowed_ms = before_ms + margin * tolerated_rise
+        if after_ms > allowed_ms:
+            return Fact(
+                What.STAYED_SLOW,
+                [name],
+                ms=after_ms,
+                was_ms=before_ms,
+                limit_ms=round(allowed_ms),
+                detail=tolerance.name,
+            )
     return None
 
 

@@ -1,8 +1,8 @@
-"""Checks that no write is acknowledged by a replaced leader, or by a server without a majority.
+"""Checks that a replaced leader acknowledges no write once its successor has acknowledged one (split brain).
 
-`leaders` supplies the evidence. There, a *term* is one server's time as leader. A patient writer has no deadline, and
-stays with its server during a failover. A confirmed write waits until a replica has it, and a plain write does not.
-The *victims* are the servers that the round's fault hit, at the time t0.
+It judges one round, whose fault hit some servers (the victims) at t0. A `Term` is one server's time as leader. Its
+`confirmed_writes` leave out the plain ones, which do not wait for a replica. A patient writer (`recorded.patient`) has
+no deadline, and so stays with the old leader during a failover, where it can provoke a split brain.
 """
 
 from __future__ import annotations
@@ -34,14 +34,16 @@ class LateWrites:
 
     @property
     def fact(self) -> Fact:
-        """The overlap as fields."""
+        """The same as a fact for the verdict."""
         after = ns_to_ms(self.late[-1].start - self.first.end)
         return Fact(What.TWO_LEADERS, server=self.old, other=self.new, count=len(self.late), ms=after)
 
     def __str__(self) -> str:
         again = "again later, so either both led at once or the lead went back and forth"
-        kind = f"and {self.new} acknowledged {again if self.interleaved else 'no more'}"
-        return f"{self.fact}, {kind}: {join_names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
+        sequel = f"and {self.new} acknowledged {again if self.interleaved else 'no more'}"
+        return (
+            f"{self.fact}, {sequel}: {join_names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
+        )
 
 
 @checks(HISTORY, PATIENT_WRITES, TIMELINE, wrong_data="two leaders", needs_servers=True)
@@ -56,48 +58,47 @@ def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
 
     Plain writes do not count if the round also has confirmed ones, because a thawed master acknowledges and loses them.
     """
-    found = judge_single_leader(recorded, leadership_of(recorded), bound, may_return=changes > 1)
+    finding = judge_single_leader(recorded, leadership_of(recorded), bound, may_return=changes > 1)
     idle = describe_idle_patient_paths(recorded, recorded.store)
-    return unknown("; ".join(idle)) if idle and found.verdict == "pass" else found
+    return unknown("; ".join(idle)) if idle and finding.verdict == "pass" else finding
 
 
-def judge_single_leader(recorded: Round, group: StoreLeadership, bound: float, may_return: bool) -> Finding:
+def judge_single_leader(recorded: Round, leadership: StoreLeadership, bound: float, may_return: bool) -> Finding:
     """Judge the acknowledgements of one store as `check` does; unknown if no client could have noticed two leaders."""
-    overlaps = _find_late_writes(group.terms, may_return)
-    late_writes = len({op for overlap in overlaps for op in overlap.late})
-    if late_writes > bound:
-        shown = overlaps[:MAX_NAMES]
-        return Finding("fail", late_writes, "; ".join(map(str, shown)), facts=[each.fact for each in shown])
-    if gap := next(_gaps_in_evidence(recorded, group), ""):
+    violations = _find_late_writes(leadership.terms, may_return)
+    late_count = len({op for violation in violations for op in violation.late})
+    if late_count > bound:
+        shown = violations[:MAX_NAMES]
+        return Finding("fail", late_count, "; ".join(map(str, shown)), facts=[each.fact for each in shown])
+    if gap := next(_gaps_in_evidence(recorded, leadership), ""):
         return unknown(gap)
-    leaders = [server for server, _ in groupby(term.server for term in group.terms if term.confirmed)]
-    acknowledged = sum(len(term.confirmed) for term in group.terms)
+    leaders = [server for server, _ in groupby(term.server for term in leadership.terms if term.confirmed_writes)]
+    acknowledged = sum(len(term.confirmed_writes) for term in leadership.terms)
     parts = [
         f"{acknowledged} writes acknowledged; leaders in order: {join_names(leaders)}",
-        *map(str, group.two_leader_periods),
+        *map(str, leadership.two_leader_periods),
     ]
-    return Finding("pass", late_writes, "; ".join(parts))
+    return Finding("pass", late_count, "; ".join(parts))
 
 
-def _gaps_in_evidence(recorded: Round, group: StoreLeadership) -> Iterator[str]:
+def _gaps_in_evidence(recorded: Round, leadership: StoreLeadership) -> Iterator[str]:
     """Yield each reason why the acknowledgements cannot show that only one server accepted writes."""
-    if not group.writes:
-        yield f"no write to {group.store} was acknowledged"
-    if nameless := sum(not skips_replica_wait(op) for op in group.writes_without_server):
-        yield f"{nameless} of {len(group.writes)} acknowledgements do not say which server gave them"
-    if not any(op.start > (recorded.t0 or 0) for op in group.writes):
-        yield f"no write to {group.store} was acknowledged after the fault"
-    has_patient_writer = any(store_of(op.path) == group.store for op in recorded.patient)
-    for two_leaders in group.two_leader_periods:  # each is a time in which two servers claimed to lead
-        applications_lost_writes = two_leaders.lost_through_paths
-        if applications_lost_writes and not two_leaders.old_writes:
-            yield f"{two_leaders.old} may have accepted writes that we did not see: {two_leaders}"
-        confirmed_by_old = [op for op in two_leaders.old_writes if not skips_replica_wait(op)]
-        if confirmed_by_old and not group.refused_after(two_leaders.new, confirmed_by_old[-1].end):
-            yield f"{two_leaders}; we do not know whether both would accept writes at once"
+    if not leadership.writes:
+        yield f"no write to {leadership.store} was acknowledged"
+    if without_server := sum(not skips_replica_wait(op) for op in leadership.writes_without_server):
+        yield f"{without_server} of {len(leadership.writes)} acknowledgements do not say which server gave them"
+    if not any(op.start > (recorded.t0 or 0) for op in leadership.writes):
+        yield f"no write to {leadership.store} was acknowledged after the fault"
+    has_patient_writer = any(store_of(op.path) == leadership.store for op in recorded.patient)
+    for period in leadership.two_leader_periods:
+        if period.lost_application_writes and not period.old_writes:
+            yield f"{period.old} may have accepted writes that we did not see: {period}"
+        confirmed_by_old = [op for op in period.old_writes if not skips_replica_wait(op)]
+        if confirmed_by_old and not leadership.refused_after(period.new, confirmed_by_old[-1].end):
+            yield f"{period}; we do not know whether both would accept writes at once"
         elif not confirmed_by_old and not has_patient_writer:
-            yield f"{two_leaders}; no client stayed with {two_leaders.old} to try it"
-    if why := group.why_final_roles_unknown(recorded.settings.get("victims", [])):
+            yield f"{period}; no client stayed with {period.old} to try it"
+    if why := leadership.why_final_roles_unknown(recorded.settings.get("victims", [])):
         yield why
 
 
@@ -106,16 +107,16 @@ def _find_late_writes(terms: list[Term], may_return: bool) -> list[LateWrites]:
 
     With `may_return`, writes after the successor's last one do not count, because the lead may have returned.
     """
-    first_writes = {term: min(term.confirmed, key=lambda op: op.end) for term in terms if term.confirmed}
+    first_writes = {term: min(term.confirmed_writes, key=lambda op: op.end) for term in terms if term.confirmed_writes}
     in_order = sorted(first_writes, key=lambda term: first_writes[term].end)
-    overlaps = []
+    violations = []
     for old, new in combinations(in_order, 2):
         first_of_new = first_writes[new]
-        last_of_new = new.confirmed[-1]
-        late = old.after(first_of_new.end).confirmed
+        last_of_new = new.confirmed_writes[-1]
+        late = old.after(first_of_new.end).confirmed_writes
         if may_return:
             late = [op for op in late if op.end < last_of_new.start]
         if late and old.server != new.server:
             interleaved = last_of_new.start > late[0].end
-            overlaps.append(LateWrites(old.server, new.server, first_of_new, late, interleaved))
-    return overlaps
+            violations.append(LateWrites(old.server, new.server, first_of_new, late, interleaved))
+    return violations

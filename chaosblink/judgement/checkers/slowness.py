@@ -1,6 +1,6 @@
 """Finds the stretches of a round in which its machine was slow. No answer of the platform is part of the evidence.
 
-Our observer process times a small fixed task again and again, and records it as a MACHINE_EVENT event, with the cores'
+Our observer process times a small fixed task again and again, and records it as a MACHINE_EVENT, with the cores'
 `idle` share. *Slowness* is how many times as long as on our reference machine it takes. A time that misses its bound in
 a slow stretch is "not timed": it is not blamed on the platform.
 """
@@ -48,35 +48,36 @@ class Slowness:
 
     That is the CPU time of a fixed task, divided by the share of the CPU that other programs and a hypervisor leave.
     Waiting for a CPU is no part of it, so a platform that keeps the cores busy does not make its machine slow.
+    Pass a timeline's events to the constructor or to `add`, in order of time. It can be queried at any point.
     """
 
     def __init__(self, events: Iterable[Event] = ()) -> None:
-        self._paces: list[tuple[int, float]] = []
+        self._work_factors: list[tuple[int, float]] = []
         """The time (ns) of each sample, and the task's duration as a multiple of that on the reference machine."""
-        self._taken: list[tuple[int, float]] = []
+        self._taken_shares: list[tuple[int, float]] = []
         """The time (ns) of each sample, and the share of the CPU that other programs or a hypervisor took."""
         self.limit = SLOW_FACTOR
-        """From here on, this machine is slow."""
+        """The slowness from which this machine counts as slow."""
         for event in events:
             self.add(event)
 
     def add(self, event: Event) -> None:
         """Take in the next event of a timeline, if it is about the machine."""
         if event.kind == MACHINE_EVENT:
-            self._paces.append((event.at, event.data["work_us"] / REFERENCE_US))
+            self._work_factors.append((event.at, event.data["work_us"] / REFERENCE_US))
         elif is_others_cpu_sample(event):
-            self._taken.append((event.at, event.data["percent"] / 100 / event.data["cores"]))
+            self._taken_shares.append((event.at, event.data["percent"] / 100 / event.data["cores"]))
         if event.kind == STOLEN_CPU_EVENT:  # only an observer in a pod records these
             self.limit = SLOW_FACTOR_IN_POD
 
     def between(self, start: int, end: int) -> float:
         """Return the slowness in this time (ns); 0 if it was not measured."""
-        paces = _values_between(self._paces, start, end)
-        taken = _values_between(self._taken, start, end)
-        if len(paces) < MIN_SAMPLES:
+        work_factors = _values_between(self._work_factors, start, end)
+        taken = _values_between(self._taken_shares, start, end)
+        if len(work_factors) < MIN_SAMPLES:
             return 0.0
         share_left = 1 - min(MAX_TAKEN_SHARE, fmean(taken or [0]))
-        return median(paces) / share_left
+        return median(work_factors) / share_left
 
     def is_slow(self, start: int, end: int) -> bool:
         """Return whether the machine was slow in this time as a whole."""
@@ -84,7 +85,7 @@ class Slowness:
 
     def curve(self) -> list[tuple[int, float]]:
         """Return the slowness around each sample."""
-        return [(at, self.between(at - SMOOTHING_NS // 2, at + SMOOTHING_NS // 2)) for at, _ in self._paces]
+        return [(at, self.between(at - SMOOTHING_NS // 2, at + SMOOTHING_NS // 2)) for at, _ in self._work_factors]
 
     def stretches(self, drains_ns: int = QUEUE_DRAIN_NS) -> list[Span]:
         """Return the times in which the machine was slow, in order."""
@@ -149,9 +150,11 @@ def _contains(spans: list[Span], moment: int) -> bool:
 
 def idle_share_before_fault(recorded: Round) -> float:
     """Return the cores' idle share in the 10 s before the fault; 1 if the servers run elsewhere."""
-    begun = injection_start(recorded)
+    injected_at = injection_start(recorded)
     samples = [
-        each for each in recorded.events if each.kind == MACHINE_EVENT and begun - MAX_WINDOW_NS <= each.at <= begun
+        each
+        for each in recorded.events
+        if each.kind == MACHINE_EVENT and injected_at - MAX_WINDOW_NS <= each.at <= injected_at
     ]
     return fmean(each.data.get("idle", 1) for each in samples) if len(samples) >= MIN_SAMPLES else 1.0
 

@@ -1,4 +1,10 @@
-"""Checks that a replaced leader stops leading in time."""
+"""Checks that a replaced leader stops leading in time.
+
+It judges one round, whose fault hit the leader and was later undone. Our observer keeps asking each server for its
+role. Each answer is an `Event`, whose role is empty if no reply came. A `Term` is one server's time as leader: it had
+certainly begun at `since`, and had certainly not ended at `led_until`. Times are in ns unless their name says
+otherwise.
+"""
 
 from __future__ import annotations
 
@@ -27,35 +33,37 @@ def steps_down(recorded: Round, bound: float) -> Finding:
     the time counts from the takeover.
     """
     fault_ended = recorded.reverted_at
-    group = leadership_of(recorded)
+    leadership = leadership_of(recorded)
     if fault_ended is None:
         return unknown("the end of the fault was not recorded")
-    old = group.leader_at(recorded.fault_at)
+    old = leadership.leader_at(recorded.fault_at)
     if old is None:
         return unknown("no leader was recorded before the fault")
-    successors = [term for term in group.observed_terms if term.server != old.server and term.since > recorded.fault_at]
+    successors = [
+        term for term in leadership.observed_terms if term.server != old.server and term.since > recorded.fault_at
+    ]
     if not successors:
-        why = why_final_leader_unknown(recorded, group)
+        why = why_final_leader_unknown(recorded, leadership)
         return unknown(why) if why else Finding("pass", 0.0, "no other server led during the fault")
 
     takeover = successors[0].since
-    term = _last_contested_term(group, old)
-    if group.lasts_to_end(term) and term.last > takeover:
+    term = _last_contested_term(leadership, old)
+    if leadership.lasts_to_end(term) and term.led_until > takeover:
         return Finding.of("fail", None, Fact(What.STILL_CLAIMING, server=old.server))
     if takeover > fault_ended:
-        return _judge_end_of_term(group, term, bound, start=takeover, start_name="it was replaced")
-    return _judge_end_of_term(group, term, bound, start=fault_ended, start_name="the fault")
+        return _judge_end_of_term(leadership, term, bound, start=takeover, start_name="it was replaced")
+    return _judge_end_of_term(leadership, term, bound, start=fault_ended, start_name="the fault")
 
 
-def _last_contested_term(group: StoreLeadership, old: Term) -> Term:
+def _last_contested_term(leadership: StoreLeadership, old: Term) -> Term:
     """Return the old leader's last term beside another leader, or else its term at t0. A re-election does not count."""
     last_overlap = max(
-        (overlap.start for overlap in group.two_leader_periods if old.server in overlap.servers), default=old.since
+        (overlap.start for overlap in leadership.two_leader_periods if old.server in overlap.servers), default=old.since
     )
-    return [term for term in group.observed_terms if term.server == old.server and term.since <= last_overlap][-1]
+    return [term for term in leadership.observed_terms if term.server == old.server and term.since <= last_overlap][-1]
 
 
-def _judge_end_of_term(group: StoreLeadership, term: Term, bound: float, start: int, start_name: str) -> Finding:
+def _judge_end_of_term(leadership: StoreLeadership, term: Term, bound: float, start: int, start_name: str) -> Finding:
     """Judge whether a term provably ended within `bound` ms after `start`. Sentences call that moment `start_name`."""
     server = term.server
     deadline = start + round(min(bound * 1e6, sys.maxsize))  # the bound may be infinite
@@ -64,15 +72,17 @@ def _judge_end_of_term(group: StoreLeadership, term: Term, bound: float, start: 
         # The finding gets no figure, so that a slow machine cannot excuse it.
         return Finding.of("fail", None, Fact(What.KEPT_WRITING, server=server, ms=until_ms, detail=start_name))
 
-    led_ms = ns_to_ms(term.last - start)
-    proof = next((event for event in group.answers[server] if event.at > term.last and _is_not_leading(event)), None)
-    took_ms = ns_to_ms(proof.at - start) if proof else led_ms
-    claimed_until_proof = proof and group.says_it_leads(server, proof.at - 1)
-    if led_ms > bound or (claimed_until_proof and took_ms > bound):
+    led_ms = ns_to_ms(term.led_until - start)
+    stepped_down = next(
+        (event for event in leadership.answers[server] if event.at > term.led_until and _is_not_leading(event)), None
+    )
+    took_ms = ns_to_ms(stepped_down.at - start) if stepped_down else led_ms
+    claimed_until_then = stepped_down and leadership.says_it_leads(server, stepped_down.at - 1)
+    if led_ms > bound or (claimed_until_then and took_ms > bound):
         return Finding.of("fail", took_ms, Fact(What.KEPT_CLAIMING, server=server, ms=took_ms, detail=start_name))
-    if not proof or took_ms > bound:
+    if not stepped_down or took_ms > bound:
         return unknown(f"{server} gave no answer in time, so it may still have led {bound:g} ms after {start_name}")
-    if term.last <= start:
+    if term.led_until <= start:
         why = f"the old leader was seen to lead no more {max(took_ms, 0):g} ms after {start_name}"
         return Finding("pass", 0.0, why)
     return Finding("pass", took_ms, f"the old leader stepped down {took_ms:g} ms after {start_name}")

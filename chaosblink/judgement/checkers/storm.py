@@ -35,13 +35,13 @@ LOGINS_IN_A_ROW = 10
 def storm_redundancy(recorded: Round, bound: float) -> Finding:
     """Check that every store is redundant within `bound` ms of each wave's end."""
 
-    def judge(wave: Round, ended: int) -> Finding:
+    def judge(wave: Round, faults_ended_at: int) -> Finding:
         recovery = next((event for event in wave.events if "recovered" in event.data), None)
         if recovery is None:
             return unknown("no recovery was recorded")
         if not recovery.data["recovered"]:
             return Finding.of("fail", None, Fact(What.NOT_RECOVERED, detail=recovery.data["text"]))
-        ms = ns_to_ms(recovery.at - ended)
+        ms = ns_to_ms(recovery.at - faults_ended_at)
         return Finding.of("fail" if ms > bound else "pass", ms, Fact(What.REDUNDANT, ms=ms))
 
     return _judge_each_wave(recorded, judge)
@@ -51,8 +51,8 @@ def storm_redundancy(recorded: Round, bound: float) -> Finding:
 def storm_logins(recorded: Round, bound: float) -> Finding:
     """Check that logins are back within `bound` ms of each wave's end, and before the next wave."""
 
-    def judge(wave: Round, ended: int) -> Finding:
-        logins = [op for op in wave.operations_on("login") if op.start > ended]
+    def judge(wave: Round, faults_ended_at: int) -> Finding:
+        logins = [op for op in wave.operations_on("login") if op.start > faults_ended_at]
         series = split_by_outcome(logins)
         long_series = [ops for ops in series if len(ops) >= LOGINS_IN_A_ROW]
         if not long_series:
@@ -62,9 +62,9 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
         if last_long[0].outcome != "ok" or failed_since >= LOGINS_IN_A_ROW:
             return Finding.of("fail", None, Fact(What.LOGINS_NOT_BACK))
         were_back_at_once = last_long is series[0]
-        ms = 0.0 if were_back_at_once else ns_to_ms(last_long[0].end - ended)
+        ms = 0.0 if were_back_at_once else ns_to_ms(last_long[0].end - faults_ended_at)
         if wave.rules.counts_held_requests:  # logins that hang without failing are an outage too
-            ms = max(ms, outage_of(wave.clients_for("login")[0], ended).ms)
+            ms = max(ms, outage_of(wave.clients_for("login")[0], faults_ended_at).ms)
         return Finding.of("fail" if ms > bound else "pass", ms, Fact(What.LOGINS_BACK, ms=ms))
 
     return _judge_each_wave(recorded, judge)
@@ -74,7 +74,7 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
 def storm_leaders(recorded: Round, bound: float) -> Finding:
     """Check that in each wave, the replaced leaders of a store acknowledge at most `bound` writes."""
 
-    def judge(wave: Round, _ended: int) -> Finding:
+    def judge(wave: Round, _faults_ended_at: int) -> Finding:
         findings = [
             judge_single_leader(wave, leadership_of(wave, store), bound, may_return=True)
             for store in wave.stores("all")
@@ -99,17 +99,19 @@ def storm_loss(recorded: Round, bound: float, stores: str, copies: Mapping[str, 
     lost_ids = {each for copy in on_servers for each in (*copy.lost, *copy.lost_plain)}
     if unbounded.verdict == "fail" or not lost_ids:
         return unbounded
-    if confirmed := sum(op.id in lost_ids and not server_copies.skips_replica_wait(op) for op in recorded.patient):
-        why = f"{confirmed} writes that a replica had confirmed were lost"
+    if confirmed_but_lost := sum(
+        op.id in lost_ids and not server_copies.skips_replica_wait(op) for op in recorded.patient
+    ):
+        why = f"{confirmed_but_lost} writes that a replica had confirmed were lost"
         return Finding("fail", None, why, facts=[Fact(What.NOTE, detail=why), *unbounded.facts])
 
-    moments = {
+    fault_times = {
         store: loss_extent.fault_times_in_store(recorded, store, "bitten", "reverted") for store in checked_stores
     }
     writes = [op for op in recorded.all_writes if op.outcome == "ok" and store_of(op.path) in checked_stores]
     lost_writes = [op for op in writes if op.id in lost_ids]
     # In a store that no fault hit, the distance counts from the clock's zero.
-    farthest_ms = max(ms_to_nearest(op, moments[store_of(op.path)] or [0]) for op in lost_writes)
+    farthest_ms = max(ms_to_nearest(op, fault_times[store_of(op.path)] or [0]) for op in lost_writes)
     loss = Fact(What.PLAIN_LOST, count=len(lost_ids), of=len(writes), ms=farthest_ms)
     if farthest_ms > bound:
         return Finding.of("fail", farthest_ms, structs.replace(loss, limit_ms=bound))
@@ -121,24 +123,24 @@ def storm_loss(recorded: Round, bound: float, stores: str, copies: Mapping[str, 
 def _judge_each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) -> Finding:
     """Return the worst finding of all waves. `judge` gets a wave's part of the round, and when its faults ended."""
     planned = next((event.data["waves"] for event in recorded.events if "waves" in event.data), 0)
-    starts = [event for event in recorded.events if "wave" in event.data]
-    ends = [*(event.at for event in starts[1:]), math.inf]  # a wave lasts until the next one starts
+    wave_starts = [event for event in recorded.events if "wave" in event.data]
+    wave_ends = [*(event.at for event in wave_starts[1:]), math.inf]  # a wave lasts until the next one starts
     findings = []
-    for start, end in zip(starts, ends, strict=False):
+    for start, end in zip(wave_starts, wave_ends, strict=False):
         wave = _part_of(recorded, start.at, end)
-        hit = {
+        proven_ids = {
             event.data["id"] for event in wave.fault_events("bitten") if proven_victims(event.data.get("proof") or {})
         }
-        undone = hit & {event.data["id"] for event in wave.fault_events("healed")}
-        if wave.reverted_at is None or len(undone) < start.data["faults"]:
-            finding = unknown(f"only {len(undone)} of {start.data['faults']} faults were proven and undone")
+        undone_ids = proven_ids & {event.data["id"] for event in wave.fault_events("healed")}
+        if wave.reverted_at is None or len(undone_ids) < start.data["faults"]:
+            finding = unknown(f"only {len(undone_ids)} of {start.data['faults']} faults were proven and undone")
         else:
             finding = judge(wave, wave.reverted_at)
         number = start.data["wave"]
         facts = [structs.replace(fact, wave=number) for fact in finding.facts_or_note]
         findings.append(replace(finding, why=f"wave {number}: {finding.why}", facts=facts))
-    if not planned or len(starts) != planned:
-        findings.append(unknown(f"{len(starts)} of {planned} planned waves were recorded"))
+    if not planned or len(wave_starts) != planned:
+        findings.append(unknown(f"{len(wave_starts)} of {planned} planned waves were recorded"))
     return worst_finding(findings)
 
 

@@ -1,4 +1,12 @@
-"""Turns one server's answers and acknowledged writes into its terms as leader."""
+"""Turns one server's answers and acknowledged writes into its terms as leader.
+
+Our observer process keeps asking each server for its role. Each query becomes a `role` event, here called an answer;
+its role is empty if the server did not reply.
+
+A server leads while it says so or acknowledges writes. Its term ends only when it says that it follows, because a
+silent server may still lead. Each piece of evidence was true at some moment between its start and its end. One piece
+therefore comes after another only if it started after the other had ended.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +41,7 @@ class LeadEvidence(NamedTuple):
 
 @dataclass(eq=False)
 class Term:
-    """One server's time as leader: its signs, ordered by start, with no answer in between that it follows."""
+    """One server's time as leader: the evidence for it, ordered by start, with no `follows` answer in between."""
 
     server: str
     evidence: list[LeadEvidence] = field(default_factory=list)
@@ -41,27 +49,27 @@ class Term:
     @cached_property
     def since(self) -> int:
         """The time (ns) by which the term had certainly begun."""
-        return min(sign.end for sign in self.evidence)
+        return min(piece.end for piece in self.evidence)
 
     @property
-    def last(self) -> int:
+    def led_until(self) -> int:
         """The last time (ns) at which the term had certainly not ended."""
         return self.evidence[-1].start
 
     @cached_property
     def writes(self) -> list[Operation]:
         """The writes that the server acknowledged in this term, ordered by start."""
-        return [sign.write for sign in self.evidence if sign.write]
+        return [piece.write for piece in self.evidence if piece.write]
 
     @cached_property
-    def confirmed(self) -> list[Operation]:
+    def confirmed_writes(self) -> list[Operation]:
         """The acknowledged writes except plain ones, which skip `WAIT` only to measure what that loses."""
         return [op for op in self.writes if not skips_replica_wait(op)]
 
     @cached_property
     def claims(self) -> list[LeadEvidence]:
         """The answers in which the server said that it leads."""
-        return [sign for sign in self.evidence if not sign.write]
+        return [piece for piece in self.evidence if not piece.write]
 
     def acknowledged_within(self, start: int, end: int) -> bool:
         """Return whether the server acknowledged a write that began and ended between `start` and `end` (ns)."""
@@ -70,90 +78,39 @@ class Term:
         return any(op.end <= end for op in self.writes[first:last])
 
     def after(self, moment: int) -> Term:
-        """Return the part of the term that certainly came after `moment` (ns). It may have no signs."""
-        return Term(self.server, self.evidence[bisect_right(self.evidence, moment, key=lambda sign: sign.start) :])
-
-
-@dataclass(frozen=True, slots=True)
-class TwoLeaderPeriod:
-    """A time in which two servers of a store both led: at least `ms` from `start` (ns). `old` began to lead first.
-
-    Time in which the old leader was frozen or gone does not count. `old_writes` and `new_writes` are the writes that
-    each leader acknowledged meanwhile.
-    """
-
-    store: str
-    old: str
-    new: str
-    start: int
-    ms: float
-    old_writes: list[Operation]
-    new_writes: list[Operation]
-    to_the_end: bool
-    through_paths: int = 0
-    """How many writes the user's applications acknowledged meanwhile. They do not say which server took them."""
-    lost_through_paths: int = 0
-    """How many of those were lost."""
-
-    @property
-    def servers(self) -> tuple[str, str]:
-        """The old leader and the new one."""
-        return self.old, self.new
-
-    @property
-    def only_claimed(self) -> bool:
-        """Whether the old leader merely said that it leads for a while, and confirmed no write."""
-        return not self.to_the_end and not self.lost_through_paths and all(map(skips_replica_wait, self.old_writes))
-
-    @property
-    def duration(self) -> str:
-        """`16.0 s`, `a moment`, or `150.0 s, until the recording ended`."""
-        length = f"{self.ms / 1000:.1f} s" if self.ms >= 100 else "a moment"
-        return f"{length}, until the recording ended" if self.to_the_end else length
-
-    def __str__(self) -> str:
-        by_old, by_new = _describe_writes(self.old_writes), _describe_writes(self.new_writes)
-        done = f"{self.old} acknowledged {by_old}, and {self.new} acknowledged {by_new}"
-        if self.through_paths:
-            ours = (
-                f"of our own writes, {self.old} took {len(self.old_writes):,} and {self.new} {len(self.new_writes):,}"
-            )
-            lost = f" and lost {self.lost_through_paths:,}" if self.lost_through_paths else ""
-            done = f"your applications acknowledged {self.through_paths:,} writes{lost}; {ours}"
-        return f"{self.old} and {self.new} both led for {self.duration}; meanwhile {done}"
-
-
-def _describe_writes(writes: list[Operation]) -> str:
-    count = {0: "no writes", 1: "1 write"}.get(len(writes), f"{len(writes):,} writes")
-    return f"{count} without WAIT" if writes and all(map(skips_replica_wait, writes)) else count
+        """Return the part of the term that certainly came after `moment` (ns). It may have no evidence."""
+        return Term(self.server, self.evidence[bisect_right(self.evidence, moment, key=lambda piece: piece.start) :])
 
 
 def says_it_follows(answer: Event) -> bool:
+    """Return whether a server answered, and with another role than the leader's."""
     return bool(answer.data["role"]) and not claims_leadership(answer)
 
 
 def terms_of_server(server: str, answers: list[Event], writes: list[Operation]) -> Iterator[Term]:
     """Yield one server's terms. A write in flight when a term ended goes to the earliest term that it fits."""
     # Each answer that the server follows ends a term. A term's number is how many of these ends came before it.
-    signs_by_term: dict[int, list[LeadEvidence]] = defaultdict(list)
-    ends: list[Event] = []
+    evidence_by_term: dict[int, list[LeadEvidence]] = defaultdict(list)
+    follows_answers: list[Event] = []
     for answer, next_answer in zip(answers, [*answers[1:], None], strict=False):
         if says_it_follows(answer):
-            ends.append(answer)
+            follows_answers.append(answer)
         elif claims_leadership(answer):
             until = min(query_sent_at(next_answer or answer), answer.at + ANSWER_REPEAT_NS)
-            signs_by_term[len(ends)].append(LeadEvidence(start=query_sent_at(answer), end=answer.at, until=until))
+            evidence_by_term[len(follows_answers)].append(
+                LeadEvidence(start=query_sent_at(answer), end=answer.at, until=until)
+            )
 
-    terms_with_claims = list(signs_by_term)
-    ends_answered_at = [end.at for end in ends]
-    ends_asked_at = [query_sent_at(end) for end in ends]
+    terms_with_claims = list(evidence_by_term)
+    term_ends_answered_at = [end.at for end in follows_answers]
+    term_ends_asked_at = [query_sent_at(end) for end in follows_answers]
     for op in writes:
         # By its times, the write fits any term from `earliest` to `latest`. Prefer the first one that has a claim.
-        earliest = bisect_left(ends_answered_at, op.start)
-        latest = bisect_left(ends_asked_at, op.end)
+        earliest = bisect_left(term_ends_answered_at, op.start)
+        latest = bisect_left(term_ends_asked_at, op.end)
         position = bisect_left(terms_with_claims, earliest)
-        number = min(terms_with_claims[position], latest) if position < len(terms_with_claims) else latest
-        signs_by_term[number].append(LeadEvidence(start=op.start, end=op.end, until=op.start, write=op))
+        term_number = min(terms_with_claims[position], latest) if position < len(terms_with_claims) else latest
+        evidence_by_term[term_number].append(LeadEvidence(start=op.start, end=op.end, until=op.start, write=op))
 
-    for signs in signs_by_term.values():
-        yield Term(server, sorted(signs, key=lambda sign: sign.start))
+    for pieces in evidence_by_term.values():
+        yield Term(server, sorted(pieces, key=lambda piece: piece.start))

@@ -37,16 +37,16 @@ def steady_state(recorded: Round, bound: float) -> Finding:
     return Finding("pass", len(missed), f"the experiment ran to its end; probes of its steady state: {len(probes)}")
 
 
-def _why_action_failed(step: Mapping[str, Any]) -> str:
+def _why_action_failed(activity_run: Mapping[str, Any]) -> str:
     """Say how an action of the user's has failed. The Chaos Toolkit goes on after it, and ignores an exit code."""
-    activity = step["activity"]
+    activity = activity_run["activity"]
     provider = activity.get("provider", {})
     name = activity["name"]
     if activity.get("type") != "action" or provider.get("module", "").startswith("chaosblink."):
         return ""
-    if step.get("status") == "failed":
+    if activity_run.get("status") == "failed":
         return f"the action {name} failed"
     if provider.get("type") != "process":
         return ""
-    exit_code = (step.get("output") or {}).get("status")
+    exit_code = (activity_run.get("output") or {}).get("status")
     return f"the action {name} exited with {exit_code}" if exit_code else ""

@@ -5,7 +5,7 @@ balances must add up to 0, and each transfer must read what the previous one wro
 
 A transfer is part of an ordinary write, and has that operation's id. `Transfer.found` is what it read: for each
 account, the id of the last transfer and the balance. A write that was not acknowledged is *unsure*: it may have been a
-transfer, and may have taken effect. `done` always lists the acknowledged transfers, each with its operation.
+transfer, and may have taken effect.
 """
 
 from __future__ import annotations
@@ -21,6 +21,9 @@ from chaosblink.judgement.checkers.register import MAX_ACCESSES, Access, Undecid
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.recording.files import HISTORY, TIMELINE, TRANSFERS
 
+AcknowledgedTransfer = tuple[Operation, Transfer]
+"""An acknowledged write, and what its transfer read."""
+
 
 @checks(HISTORY, TIMELINE, TRANSFERS, T0, wrong_data="wrong reads")
 def check(recorded: Round, bound: float) -> Finding:
@@ -30,53 +33,58 @@ def check(recorded: Round, bound: float) -> Finding:
     unacknowledged transfer may take effect later, or never. Reads without a write are not judged, because a replaced
     primary may answer them until it is fenced.
     """
-    done = acknowledged_transfers(recorded)
-    if len(done) > MAX_ACCESSES:
+    acknowledged = acknowledged_transfers(recorded)
+    if len(acknowledged) > MAX_ACCESSES:
         return unknown(f"there are more than {MAX_ACCESSES} transfers")
-    wrong = unserializable_transfers([transfer for _, transfer in done], _unsure_write_starts(recorded, done))
+    wrong = unserializable_transfers(
+        [transfer for _, transfer in acknowledged], _unsure_write_starts(recorded, acknowledged)
+    )
     if len(wrong) > bound:
         reads = [f"{transfer.id} read {_describe_balances(transfer) or 'no account'}" for transfer in wrong]
         fact = Fact(What.NOT_SERIALIZABLE, ids=[transfer.id for transfer in wrong], detail=join_names(reads))
         return Finding.of("fail", len(wrong), fact)
-    return _pass_if_proven(recorded, done, "each read what the previous one wrote, and the balances added up")
+    return _pass_if_proven(recorded, acknowledged, "each read what the previous one wrote, and the balances added up")
 
 
 @checks(HISTORY, TIMELINE, TRANSFERS, T0, wrong_data="wrong reads")
 def reads_in_order(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` accesses to an account show a stale read."""
-    done = acknowledged_transfers(recorded)
+    acknowledged = acknowledged_transfers(recorded)
     try:
-        wrong = find_contradiction(register_accesses(recorded.operations, done))
+        wrong = find_contradiction(register_accesses(recorded.operations, acknowledged))
     except Undecided as error:
         return unknown(str(error))
     if len(wrong) > bound:
         offenders = [_describe_access(access, recorded.fault_at) for access in wrong]
         return Finding.of("fail", len(wrong), Fact(What.STALE_READS, count=len(wrong), detail=join_names(offenders)))
-    if bound < 1 and (why := _real_time_violation(done, _unsure_write_starts(recorded, done))):
+    if bound < 1 and (why := _real_time_violation(acknowledged, _unsure_write_starts(recorded, acknowledged))):
         return Finding.of("fail", 1, Fact(What.OUT_OF_TURN, detail=why))
-    return _pass_if_proven(recorded, done, "no stale reads")
+    return _pass_if_proven(recorded, acknowledged, "no stale reads")
 
 
-def _unsure_write_starts(recorded: Round, done: list[tuple[Operation, Transfer]]) -> dict[str, int]:
+def _unsure_write_starts(recorded: Round, acknowledged: list[AcknowledgedTransfer]) -> dict[str, int]:
     """Return the start (ns), by id, of each write that may have been a transfer but recorded no balances."""
-    sure, stores = {op.id for op, _ in done}, {store_of(op.path) for op, _ in done}
-    return {op.id: op.start for op in recorded.operations if op.id not in sure and store_of(op.path) in stores}
+    sure_ids = {op.id for op, _ in acknowledged}
+    stores = {store_of(op.path) for op, _ in acknowledged}
+    return {op.id: op.start for op in recorded.operations if op.id not in sure_ids and store_of(op.path) in stores}
 
 
-def acknowledged_transfers(recorded: Round) -> list[tuple[Operation, Transfer]]:
+def acknowledged_transfers(recorded: Round) -> list[AcknowledgedTransfer]:
     """Return the acknowledged operations that were transfers too."""
-    done = {op.id: op for op in recorded.operations if op.outcome == "ok"}
-    return [(done[transfer.id], transfer) for transfer in recorded.transfers if transfer.id in done]
+    successes = {op.id: op for op in recorded.operations if op.outcome == "ok"}
+    return [(successes[transfer.id], transfer) for transfer in recorded.transfers if transfer.id in successes]
 
 
-def register_accesses(operations: Iterable[Operation], done: Iterable[tuple[Operation, Transfer]]) -> Iterator[Access]:
+def register_accesses(
+    operations: Iterable[Operation], acknowledged: Iterable[AcknowledgedTransfer]
+) -> Iterator[Access]:
     """Yield the transfers' reads and writes as a register's history. An account's value is its last transfer's id.
 
     An unacknowledged operation counts as a write only if a transfer read its id.
     """
     acknowledged_ids = set()
     values_read = set()
-    for op, transfer in done:
+    for op, transfer in acknowledged:
         acknowledged_ids.add(op.id)
         for account, (previous_id, _) in transfer.found.items():
             values_read.add((account, previous_id))
@@ -123,11 +131,11 @@ def unserializable_transfers(transfers: Iterable[Transfer], unsure: Collection[s
     for transfer in transfers:
         if by_id[transfer.id] is not transfer:  # two transfers have one id
             return [transfer, by_id[transfer.id]]
-        for place, name in _places(transfer):
-            known_holder, witness = holders.setdefault(place, (name, transfer))
-            if known_holder != name:
+        for place, transfer_id in _places(transfer):
+            known_holder, witness = holders.setdefault(place, (transfer_id, transfer))
+            if known_holder != transfer_id:
                 return [witness, transfer]
-            known_place, witness = places.setdefault(name, (place, transfer))
+            known_place, witness = places.setdefault(transfer_id, (place, transfer))
             if known_place != place:
                 return [witness, transfer]
     return []
@@ -139,56 +147,61 @@ def _places(transfer: Transfer) -> list[tuple[int, str]]:
     return [(balance, previous_id), (balance + 1, transfer.id)]
 
 
-def _real_time_violation(done: list[tuple[Operation, Transfer]], unsure: dict[str, int]) -> str:
+def _real_time_violation(acknowledged: list[AcknowledgedTransfer], unsure: dict[str, int]) -> str:
     """Return how the order shown by the balances contradicts the clock; empty if it does not, or if there is no order.
 
     No transfer may begin after a later one has ended. Gaps in the order are filled with unsure transfers, earliest
     first.
     """
-    if unserializable_transfers([transfer for _, transfer in done], unsure):
+    if unserializable_transfers([transfer for _, transfer in acknowledged], unsure):
         return ""
-    id_at_place = {place: name for _, transfer in done for place, name in _places(transfer)}
+    id_at_place = {place: transfer_id for _, transfer in acknowledged for place, transfer_id in _places(transfer)}
     placed = set(id_at_place.values())
-    sure = {op.id: op for op, _ in done}
-    unplaced = [name for name in unsure if name not in placed]
-    gap_fillers = iter(sorted(unplaced, key=lambda name: unsure[name]))
+    sure = {op.id: op for op, _ in acknowledged}
+    unplaced = [transfer_id for transfer_id in unsure if transfer_id not in placed]
+    gap_fillers = iter(sorted(unplaced, key=lambda transfer_id: unsure[transfer_id]))
 
     # Walk through the order, and remember which transfer so far began last.
-    latest_start, latest = -inf, ""
+    latest_start, latest_id = -inf, ""
     for place in range(1, max(id_at_place, default=0) + 1):
-        name = id_at_place.get(place) or next(gap_fillers)
-        start = sure[name].start if name in sure else unsure[name]
-        if (start, name) > (latest_start, latest):
-            latest_start, latest = start, name
-        if name in sure and sure[name].end < latest_start:
-            return f"by the balance that {name} read, {latest} came before it, but began only after {name} had ended"
+        transfer_id = id_at_place.get(place) or next(gap_fillers)
+        start = sure[transfer_id].start if transfer_id in sure else unsure[transfer_id]
+        if (start, transfer_id) > (latest_start, latest_id):
+            latest_start, latest_id = start, transfer_id
+        if transfer_id in sure and sure[transfer_id].end < latest_start:
+            order = f"by the balance that {transfer_id} read, {latest_id} came before it"
+            return f"{order}, but began only after {transfer_id} had ended"
     return ""
 
 
 def _describe_balances(transfer: Transfer) -> str:
     return " and ".join(
-        f"{name}={balance} (last transfer: {last or 'none'})" for name, (last, balance) in transfer.found.items()
+        f"{account}={balance} (last transfer: {last or 'none'})" for account, (last, balance) in transfer.found.items()
     )
 
 
 def _describe_access(access: Access, since: int) -> str:
-    done = "written to" if access.writes else "read from"
+    verb = "written to" if access.writes else "read from"
     start = ns_to_ms(access.start - since)
     when = f"after {start:g}" if access.end == inf else f"between {start:g} and {ns_to_ms(access.end - since):g}"
-    return f"{access.value or 'nothing'} was {done} row {access.key!r} {when} ms"
+    return f"{access.value or 'nothing'} was {verb} row {access.key!r} {when} ms"
 
 
-def _pass_if_proven(recorded: Round, done: list[tuple[Operation, Transfer]], why: str) -> Finding:
+def _pass_if_proven(recorded: Round, acknowledged: list[AcknowledgedTransfer], why: str) -> Finding:
     """Return a pass, unless too few transfers were acknowledged to prove anything."""
-    before = sum(op.end <= recorded.fault_at for op, _ in done)
-    after = sum(op.start > recorded.fault_at for op, _ in done)
+    before = sum(op.end <= recorded.fault_at for op, _ in acknowledged)
+    after = sum(op.start > recorded.fault_at for op, _ in acknowledged)
     if not before or not after:
         return unknown(f"{before} transfers were acknowledged before the fault and {after} after it: nothing is proven")
-    group = leadership_of(recorded, store_of(done[0][0].path))
-    every_write_names_its_server = not group.writes_without_server and group.terms == group.observed_terms
-    final_terms = filter(group.lasts_to_end, group.observed_terms)  # of the servers that led when the recording ended
+    leadership = leadership_of(recorded, store_of(acknowledged[0][0].path))
+    every_write_names_its_server = (
+        not leadership.writes_without_server and leadership.terms == leadership.observed_terms
+    )
+    final_terms = filter(
+        leadership.lasts_to_end, leadership.observed_terms
+    )  # of the servers that led when the recording ended
     for term in final_terms:
-        took_no_transfer = {op.id for op in term.writes}.isdisjoint(op.id for op, _ in done)
+        took_no_transfer = {op.id for op in term.writes}.isdisjoint(op.id for op, _ in acknowledged)
         if every_write_names_its_server and took_no_transfer:
             return unknown(f"{term.server} led at the end, but no transfer reached it: nothing is proven")
-    return Finding("pass", 0, f"{len(done)} transfers: {why}")
+    return Finding("pass", 0, f"{len(acknowledged)} transfers: {why}")

@@ -1,4 +1,4 @@
-"""Defines the *window*, a stretch of good operations that proves normal service, and computes with spans of time."""
+"""Defines the *window*: a stretch of one client's good operations that is long enough to prove normal service."""
 
 from __future__ import annotations
 

@@ -35,8 +35,8 @@ def read(source: str) -> list[KnownFailure]:
         content = json.loads(source) if written_out else yaml_files.read_yaml(Path(source))
         entries = msgspec.convert([] if content is None else content, list[KnownFailure])
     except (ValueError, msgspec.ValidationError) as error:
-        step = "write a list whose entries have `promise`, `ceiling`, `until` (YYYY-MM-DD) and `reason`"
-        raise PlatformError(f"{where}: {error}; {step}") from None
+        advice = "write a list whose entries have `promise`, `ceiling`, `until` (YYYY-MM-DD) and `reason`"
+        raise PlatformError(f"{where}: {error}; {advice}") from None
     for waiver in (waiver for entry in entries for waiver in entry.waivers):
         if not (_is_readable(waiver.promise) and _is_readable(waiver.reason)):
             raise PlatformError(f"{where}: give {waiver.promise!a} a name and a reason, without control characters")

@@ -167,13 +167,13 @@ def _read_grounds(folder: Path, verdicts: list[Verdict] | None) -> Grounds:
     stored = circumstances.read(folder)
     options = run.facts.get("options") or {}
 
-    used = run_promises.promises_in_force(folder)
+    in_force = run_promises.promises_in_force(folder)
     replaced = run_promises.replaced_promises(folder)  # the run's own promises, if `report --promises` has named others
-    checkers = {promise.id: promise.checker for promise in (*used, *replaced)}
+    checkers = {promise.id: promise.checker for promise in (*in_force, *replaced)}
     overruled = read_if_exists(folder / OVERRULED)
 
     # The second run of `--confirm` was judged by the run's own promises, so it says nothing about a changed one.
-    changed = {promise.id for promise in replaced if promise not in used}
+    changed = {promise.id for promise in replaced if promise not in in_force}
     passed_again = {each.key for each in verdicts if each.promise not in changed} & {*stored.passed_again}
 
     day = _day_of_run(run)
@@ -187,7 +187,7 @@ def _read_grounds(folder: Path, verdicts: list[Verdict] | None) -> Grounds:
         left_out=run.plan.get("not_run") or {},
         day=day,
         circumstances=stored,
-        promises={promise.id: promise for promise in used},
+        promises={promise.id: promise for promise in in_force},
         checkers=checkers,
         other_promises=stored_promises.source_of_asked(folder),
         overruled=overruled,
@@ -201,19 +201,19 @@ def _asked_for_but_not_run(run: Run) -> list[RunFailure]:
     """Return a failure for each experiment that the user named, and that the platform could not run."""
     if run.plan.get("stopped"):  # a slow machine stopped the run, which has its own verdict
         return []
-    asked = (run.facts.get("options") or {}).get(ASKED_FOR, ())
-    step = "leave it out, or add --if-possible"
+    asked_for = (run.facts.get("options") or {}).get(ASKED_FOR, ())
+    advice = "leave it out, or add --if-possible"
     return [
-        RunFailure(f"{each.name}-is-run", f"The experiment {each.name} is run", f"{each.not_run}; {step}", code=2)
+        RunFailure(f"{each.name}-is-run", f"The experiment {each.name} is run", f"{each.not_run}; {advice}", code=2)
         for each in run.experiments
-        if each.not_run and each.name in asked
+        if each.not_run and each.name in asked_for
     ]
 
 
 def _day_of_run(run: Run) -> date:
     """Return the day on which the run or its last shard began, in UTC, so that its outcome does not change later."""
-    parts = run.facts_with_shards
+    facts_of_shards = run.facts_with_shards
     try:
-        return max(datetime.fromisoformat(str(part.get("wall"))).astimezone(UTC).date() for part in parts)
+        return max(datetime.fromisoformat(str(facts.get("wall"))).astimezone(UTC).date() for facts in facts_of_shards)
     except ValueError:
         return datetime.now(UTC).date()

@@ -76,35 +76,37 @@ class ExitDecision:
 
 
 def decide(
-    cases: Sequence[RuleInput], failures: Sequence[RunFailure] = (), *, slow_machine: bool = False
+    inputs: Sequence[RuleInput], failures: Sequence[RunFailure] = (), *, slow_machine: bool = False
 ) -> ExitDecision:
     """Decide a run's exit code. `slow_machine` is the option by which the user accepts late times."""
-    consequences = _with_tests_excused(cases, [_consequence(case, slow_machine) for case in cases])
+    consequences = _with_tests_excused(inputs, [_consequence(rule_input, slow_machine) for rule_input in inputs])
     too_slow = Consequence.MACHINE_TOO_SLOW in consequences
-    nothing_judged = all(case.own_test or case.verdict in ("not run", "not timed") for case in cases)
+    nothing_judged = all(rule_input.own_test or rule_input.verdict in ("not run", "not timed") for rule_input in inputs)
     if nothing_judged and not too_slow:
         # A run that has judged nothing must not pass. Only this failure's code matters here; `Outcome` words it.
         failures = [*failures, RunFailure(id="", sentence="", why="")]
-    failing = [case for case, consequence in zip(cases, consequences, strict=True) if consequence in FAILING]
+    failing = [
+        rule_input for rule_input, consequence in zip(inputs, consequences, strict=True) if consequence in FAILING
+    ]
     return ExitDecision(
         code=_exit_code(failing, failures, too_slow),
-        word=headline(_verdicts(cases, failures), too_slow),
+        word=headline(_verdicts(inputs, failures), too_slow),
         consequences=consequences,
         too_slow=too_slow,
         nothing_judged=nothing_judged,
     )
 
 
-def _consequence(case: RuleInput, slow_machine: bool) -> Consequence:
-    not_timed = case.verdict == "not timed"
-    may_be_late = slow_machine and case.only_late and not case.above_ceiling
-    is_accepted_as_late = slow_machine if not_timed else (case.verdict == "fail" and may_be_late)
+def _consequence(rule_input: RuleInput, slow_machine: bool) -> Consequence:
+    not_timed = rule_input.verdict == "not timed"
+    may_be_late = slow_machine and rule_input.only_late and not rule_input.above_ceiling
+    is_accepted_as_late = slow_machine if not_timed else (rule_input.verdict == "fail" and may_be_late)
     consequences = {
-        Consequence.NOTHING_WRONG: case.verdict in ("pass", "not run"),
-        Consequence.KNOWN_FAILURE: case.known,
-        Consequence.MACHINE_TOO_SLOW: not_timed and (case.too_small or case.essential) and not may_be_late,
-        Consequence.ABOVE_CEILING: case.above_ceiling,
-        Consequence.PASSED_AGAIN: case.passed_again,
+        Consequence.NOTHING_WRONG: rule_input.verdict in ("pass", "not run"),
+        Consequence.KNOWN_FAILURE: rule_input.known,
+        Consequence.MACHINE_TOO_SLOW: not_timed and (rule_input.too_small or rule_input.essential) and not may_be_late,
+        Consequence.ABOVE_CEILING: rule_input.above_ceiling,
+        Consequence.PASSED_AGAIN: rule_input.passed_again,
         Consequence.LATE_TIME_ACCEPTED: is_accepted_as_late,
         Consequence.NOT_TIMED: not_timed,
         Consequence.NOT_KEPT: True,
@@ -112,15 +114,19 @@ def _consequence(case: RuleInput, slow_machine: bool) -> Consequence:
     return next(consequence for consequence, applies in consequences.items() if applies)
 
 
-def _with_tests_excused(cases: Sequence[RuleInput], consequences: list[Consequence]) -> list[Consequence]:
+def _with_tests_excused(inputs: Sequence[RuleInput], consequences: list[Consequence]) -> list[Consequence]:
     """Let a test that repeats a promise's verdict fail the run only if such a promise does."""
-    ruled = list(zip(cases, consequences, strict=True))
+    ruled = list(zip(inputs, consequences, strict=True))
     failing_promises = {
-        (case.experiment, case.verdict) for case, consequence in ruled if consequence in FAILING and not case.own_test
+        (rule_input.experiment, rule_input.verdict)
+        for rule_input, consequence in ruled
+        if consequence in FAILING and not rule_input.own_test
     }
     result = []
-    for case, consequence in ruled:
-        its_promise_is_excused = case.follows_promises and (case.experiment, case.verdict) not in failing_promises
+    for rule_input, consequence in ruled:
+        its_promise_is_excused = (
+            rule_input.follows_promises and (rule_input.experiment, rule_input.verdict) not in failing_promises
+        )
         if consequence in FAILING and its_promise_is_excused:
             result.append(Consequence.EXCUSED_WITH_ITS_PROMISE)
         else:
@@ -139,7 +145,7 @@ def _exit_code(failing: Sequence[RuleInput], failures: Sequence[RunFailure], too
     if too_slow:
         return EXIT_NOT_POSSIBLE
     # Only "unknown" and "not timed" remain. Missing evidence has the lower code, and takes precedence.
-    codes = [EXIT_NOT_POSSIBLE if case.verdict == "not timed" else EXIT_BROKEN for case in failing]
+    codes = [EXIT_NOT_POSSIBLE if rule_input.verdict == "not timed" else EXIT_BROKEN for rule_input in failing]
     return min([*codes, *(each.code for each in failures)], default=0)
 
 
@@ -152,5 +158,5 @@ def headline(verdicts: Collection[str], too_slow: bool) -> str:
     return "INCONCLUSIVE" if "not timed" in verdicts else "KEPT"
 
 
-def _verdicts(cases: Sequence[RuleInput], failures: Sequence[RunFailure]) -> set[str]:
-    return {case.verdict for case in cases} | {each.verdict for each in failures}
+def _verdicts(inputs: Sequence[RuleInput], failures: Sequence[RunFailure]) -> set[str]:
+    return {rule_input.verdict for rule_input in inputs} | {each.verdict for each in failures}

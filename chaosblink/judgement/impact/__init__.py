@@ -1,5 +1,5 @@
 """Computes the figures of a fault's row in the report, which `report.cells` then words.
 
-Begin with `fault`, which joins an experiment's verdicts with the figures of its rounds. It takes the writes and
-logins from `service` and `downtime`. `measured` and `stages` compute the figures of a single round.
+Begin with `fault`, which joins an experiment's verdicts with the figures of its rounds. It takes its parts from
+`writes`, `logins`, `stored_data` and `applications`. `measured` computes the figures of a single round.
 """

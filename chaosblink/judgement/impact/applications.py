@@ -1,4 +1,10 @@
-"""Works out what a fault did to each of the user's own applications, over all rounds of its experiment."""
+"""Works out what a fault did to each of the user's own applications, over all rounds of its experiment.
+
+Each application is probed through a path that begins with USER_PATH_PREFIX, and gets a row of its own in the report.
+
+An experiment injects one fault in several rounds, and a `MeasuredRound` has the figures of one. A `Verdict` is the
+result of one promise (a checker function with a bound) over all rounds.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +22,6 @@ from chaosblink.judgement.impact.service import (
 )
 from chaosblink.judgement.impact.store_figures import StoreTotals, sum_stores
 from chaosblink.recording.verdicts import NOT_RUN, Verdict, worst_judgement
-
-# The user's applications
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,16 +43,29 @@ class ApplicationImpact:
 
 def application_impacts(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> list[ApplicationImpact]:
     """Return the impact on each of the user's paths."""
-    readable = [one.recorded for one in rounds if isinstance(one.recorded.settings.get("paths"), dict)]
-    paths = dict.fromkeys(path for recorded in readable for path in recorded.paths())
+    with_paths = [
+        measured_round.recorded
+        for measured_round in rounds
+        if isinstance(measured_round.recorded.settings.get("paths"), dict)
+    ]
+    paths = dict.fromkeys(path for recorded in with_paths for path in recorded.paths())
     return [_application_impact(path, verdicts, rounds) for path in paths if path.startswith(USER_PATH_PREFIX)]
 
 
 def _application_impact(path: str, verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> ApplicationImpact:
     store = store_of(path)
     service = worst_verdict(each for each in verdicts if path in each.terms.paths)
-    counted = [one for one in rounds if not service or service.counts_round(one.recorded.number)]
-    measured = ((one.recorded, each) for one in counted for each in one.paths if each.path == path)
+    counted = [
+        measured_round
+        for measured_round in rounds
+        if not service or service.counts_round(measured_round.recorded.number)
+    ]
+    measured = (
+        (measured_round.recorded, each)
+        for measured_round in counted
+        for each in measured_round.paths
+        if each.path == path
+    )
     outages = [(recorded, each.outage) for recorded, each in measured if each.outage]
     return ApplicationImpact(
         path,
@@ -56,5 +73,5 @@ def _application_impact(path: str, verdicts: Sequence[Verdict], rounds: Sequence
         time=time_without_service(service, outages),
         after=aftermath_for(verdicts, rounds, lambda other: other == path),
         loss=worst_verdict(each for each in verdicts if each.terms.stores == store),
-        writes=sum_stores([each for one in rounds for each in one.stores if each.store == store]),
+        writes=sum_stores([each for measured_round in rounds for each in measured_round.stores if each.store == store]),
     )

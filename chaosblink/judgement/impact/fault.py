@@ -1,6 +1,11 @@
 """Works out what users noticed of one fault over all its rounds: writes, logins, data, and their own applications.
 
-Each of these parts gets the worst verdict of the promises that it rests on, and never a better one.
+An experiment injects one fault in several rounds, and a `MeasuredRound` has the figures of one. A `Verdict` is the
+result of one promise (a checker function with a bound) over all rounds. Each part of the impact gets the worst verdict
+of the promises that it rests on, and never a better one.
+
+A round is repeated if our machine was too slow to time it, or if our recording broke (`own_trouble` in round.json). The
+times of such a replaced *attempt* do not count.
 """
 
 from __future__ import annotations
@@ -52,17 +57,29 @@ def impact_of(verdicts: Sequence[Verdict], rounds: Sequence[RoundT]) -> Impact[R
 
 def _with_valid_times(verdicts: Sequence[Verdict], rounds: Sequence[RoundT]) -> list[RoundT]:
     """Remove the times of each attempt that does not count, unless it proves that a time was late."""
-    late = [each for each in verdicts if each.verdict == FAIL and get_checker(each.checker).TIMING]
-    proving = {fact.round for each in late for fact in each.facts}
-    left_out = (
-        attempts.numbers_not_counted([*filter(is_about_logins, verdicts)], [one.recorded for one in rounds]) - proving
+    late_times = [each for each in verdicts if each.verdict == FAIL and get_checker(each.checker).TIMING]
+    numbers_proving_lateness = {fact.round for each in late_times for fact in each.facts}
+    not_counted = (
+        attempts.numbers_not_counted(
+            [*filter(is_about_logins, verdicts)], [measured_round.recorded for measured_round in rounds]
+        )
+        - numbers_proving_lateness
     )
-    return [_without_times(one) if one.recorded.number in left_out else one for one in rounds]
+    return [
+        _without_times(measured_round) if measured_round.recorded.number in not_counted else measured_round
+        for measured_round in rounds
+    ]
 
 
-def _without_times(one: RoundT) -> RoundT:
-    """Keep the stores' figures. An untimed attempt also keeps its outage, which is shown as one that did not count."""
-    paths = [] if "own_trouble" in one.recorded.settings else one.paths
+def _without_times(measured_round: RoundT) -> RoundT:
+    """Keep the stores' figures. If the recording is whole, also keep its outages, which are shown as not counted."""
+    paths = [] if "own_trouble" in measured_round.recorded.settings else measured_round.paths
     return replace(
-        one, paths=paths, logins=None, served=ServiceFigures(), people=Counter(), libraries={}, locked_out=LockedOut()
+        measured_round,
+        paths=paths,
+        logins=None,
+        served=ServiceFigures(),
+        people=Counter(),
+        libraries={},
+        locked_out=LockedOut(),
     )

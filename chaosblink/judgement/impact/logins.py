@@ -1,4 +1,12 @@
-"""Works out what a fault did to logins, over all rounds of its experiment."""
+"""Works out what a fault did to logins, over all rounds of its experiment, for its row in the report.
+
+The main figure is the worst round's time without logins. The other fields say what that figure would hide. Logins come
+from our prober, which tries at a fixed rate, and from Locust's simulated people, who retry until they get in or give
+up.
+
+An experiment injects one fault in several rounds, and a `MeasuredRound` has the figures of one. A `Verdict` is the
+result of one promise (a checker function with a bound) over all rounds.
+"""
 
 from __future__ import annotations
 
@@ -32,8 +40,6 @@ from chaosblink.recording.verdicts import (
     worst_judgement,
 )
 
-# Logins
-
 
 class Tries(NamedTuple):
     """One client's logins or requests in all rounds. Those that failed `in_flight` are among the `failed`."""
@@ -53,12 +59,14 @@ class LoginImpact:
     """The worst verdict about logins. Its figure leaves out the writes that its promise may also cover."""
     probed: Tries
     background: Tries
+    """Locust's requests."""
     never_back: int | None
     """In how many rounds logins were down at the end; None if none was tried after the fault."""
     slowest_ms: float
     worse: list[str]
-    """As in `Aftermath`."""
+    """How logins were served worse at the end than before: `stayed slow`, `kept failing`, or both."""
     needed_undo: bool
+    """Whether logins returned only after we undid the fault."""
     locked_out: int
     """The people who never got in, from the fault on."""
     locked_out_before: int
@@ -75,34 +83,40 @@ def login_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -
     """Return the failed logins of all rounds, and the time without logins in the worst."""
     about_logins = [*filter(is_about_logins, verdicts)]
     promise = worst_verdict(about_logins)
-    time = time_without_service(promise, [(one.recorded, each) for one in rounds for each in one.served.login_outages])
-    only_locust_is_known = any(one.served.login_outages and HISTORY in one.recorded.problems for one in rounds)
+    time = time_without_service(
+        promise,
+        [(measured_round.recorded, each) for measured_round in rounds for each in measured_round.served.login_outages],
+    )
+    only_locust_is_known = any(
+        measured_round.served.login_outages and HISTORY in measured_round.recorded.problems for measured_round in rounds
+    )
     if only_locust_is_known:  # the prober may have been down for longer
         time = replace(time, ended=False)
-    down_at_end = [any(each.down_at_end for each in one.served.login_outages) for one in rounds]
+    down_at_end = [any(each.down_at_end for each in measured_round.served.login_outages) for measured_round in rounds]
     never_back = None if time.ms is None else sum(down_at_end)
-    after = aftermath_for(verdicts, rounds, lambda path: path in (LOGIN_PATH, LOCUST_PATH))
+    aftermath = aftermath_for(verdicts, rounds, lambda path: path in (LOGIN_PATH, LOCUST_PATH))
 
     # The time before a round's fault also belongs to the previous round, so a visit may be in both.
-    visits = [one.locked_out for one in rounds]
-    before = {visit for one in visits for visit in one.before}.difference(*(one.after for one in visits))
-    locked_out = sum(one.people["gave up"] + one.people["crowded"] for one in rounds)
-    about_people = worst_judgement_by("people", verdicts)
-    locks_people_out = about_people == FAIL and (locked_out or before)
+    visits_before = {visit for each in rounds for visit in each.locked_out.before}
+    visits_after = {visit for each in rounds for visit in each.locked_out.after}
+    locked_out_before = visits_before - visits_after
+    locked_out = sum(measured_round.people["gave up"] + measured_round.people["crowded"] for measured_round in rounds)
+    judgement_on_people = worst_judgement_by("people", verdicts)
+    locks_people_out = judgement_on_people == FAIL and (locked_out or locked_out_before)
 
     return LoginImpact(
-        verdict=worst_judgement(time.verdict, after.verdict, FAIL if locks_people_out else NOT_RUN),
+        verdict=worst_judgement(time.verdict, aftermath.verdict, FAIL if locks_people_out else NOT_RUN),
         time=time,
         promise=_with_figure_of_logins(promise, time),
-        probed=_sum_tries(one.logins for one in rounds),
-        background=_sum_tries(one.served.locust for one in rounds),
+        probed=_sum_tries(measured_round.logins for measured_round in rounds),
+        background=_sum_tries(measured_round.served.locust for measured_round in rounds),
         never_back=never_back,
-        slowest_ms=max((one.served.slowest_login_ms or 0 for one in rounds), default=0),
-        worse=after.worse,
-        needed_undo=bool(after.needed_undo),
+        slowest_ms=max((measured_round.served.slowest_login_ms or 0 for measured_round in rounds), default=0),
+        worse=aftermath.worse,
+        needed_undo=bool(aftermath.needed_undo),
         locked_out=locked_out,
-        locked_out_before=len(before),
-        excused=about_people == PASS,
+        locked_out_before=len(locked_out_before),
+        excused=judgement_on_people == PASS,
     )
 
 
@@ -116,7 +130,8 @@ def _with_figure_of_logins(verdict: Verdict | None, time: OutageTime) -> Verdict
     return replace(verdict, measured=replace(verdict.measured, max=longest))
 
 
-def _sum_tries(rounds: Iterable[LoginCounts | None]) -> Tries:
-    recorded = [one for one in rounds if one]
-    failed, in_flight = sum(len(one.failed) for one in recorded), sum(len(one.in_flight) for one in recorded)
-    return Tries(sum(one.attempted for one in recorded), failed + in_flight, in_flight)
+def _sum_tries(by_round: Iterable[LoginCounts | None]) -> Tries:
+    counts = [each for each in by_round if each]
+    in_flight = sum(len(each.in_flight) for each in counts)
+    failed_otherwise = sum(len(each.failed) for each in counts)
+    return Tries(tried=sum(each.attempted for each in counts), failed=failed_otherwise + in_flight, in_flight=in_flight)

@@ -1,10 +1,10 @@
-"""Measures one round for the report: the outage of each path, the losses of each store, and how users were served.
+"""Measures one round (one injected fault) for the report: each client's outage, the losses, and how users were served.
 
-A round is one injection of a fault, which took effect at `t0` (ns). A store is one replicated database. A path is one
-measuring client, such as `postgresql/fresh` or `login`; those of the user's own applications begin with
-USER_PATH_PREFIX. A stock client is a client library with its default settings, and its operations are in
-`recorded.applications`. Locust makes the background load. After the round, we read each server's data once more: these
-are the final reads.
+The fault took effect at `t0` (ns). A client is known by its path, such as `postgresql/fresh` or `login`; those of the
+user's own applications begin with USER_PATH_PREFIX. Locust makes the background load. A stock client is a client
+library with its default settings, and its operations are in `recorded.applications`.
+
+The report first calls `readable_parts`, and passes its result to `measure_round`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.server_copies import (
     WriteTally,
 )
-from chaosblink.judgement.checkers.terms import TwoLeaderPeriod
+from chaosblink.judgement.checkers.two_leader_period import TwoLeaderPeriod
 from chaosblink.judgement.impact.served import (
     LockedOut,
     ServiceFigures,
@@ -112,7 +112,7 @@ class MeasuredRound:
     """The acknowledged writes that `stores` does not cover, by their client's path."""
 
     def worst_ms(self) -> float:
-        """Return the longest outage of the paths in focus, ms; a path that never came back is longest of all."""
+        """Return the longest outage of the paths in focus, for sorting: infinite if it never ended, -1 if none."""
         outages = [path.outage for path in self.paths if path.focus and path.outage]
         return max((outage.ms if outage.ended else float("inf") for outage in outages), default=-1.0)
 
@@ -143,20 +143,22 @@ def _source_of_load(path: str) -> str:
     return "to your paths" if path.startswith(USER_PATH_PREFIX) else ""
 
 
-def measure_round(recorded: Round, journal: dict[str, Any], missing: list[str], kinds: KindsOfWrites) -> MeasuredRound:
+def measure_round(
+    recorded: Round, journal: dict[str, Any], missing: list[str], count_kinds_of_writes: KindsOfWrites
+) -> MeasuredRound:
     """Return the figures of a round from `readable_parts`. Without a t0, none is about the fault."""
     shown = since_first_success(recorded)
-    load = recorded.clients.get(LOCUST_PATH)
+    locust = recorded.clients.get(LOCUST_PATH)
     paths = [_path_figures(recorded, path, shown.operations_on(path)) for path in shown.recorded_paths]
-    operations = [*shown.operations, *(load.operations if load else ())]
+    operations = [*shown.operations, *(locust.operations if locust else ())]
     errors = Counter((op.path, op.outcome, op.said or op.reason) for op in operations if op.outcome != "ok")
     redundant_ms = recorded.settings.get("redundant_ms")
-    kinds_of_writes, only_confirmed = kinds(recorded)
+    kinds_of_writes, only_confirmed = count_kinds_of_writes(recorded)
     without_fault = MeasuredRound(
         recorded=shown,
         journal=journal,
         missing=missing,
-        paths=sorted(paths, key=lambda one: (not one.focus, one.path == "login", one.path)),
+        paths=sorted(paths, key=lambda each: (not each.focus, each.path == "login", each.path)),
         stores=figures_of_stores(recorded),
         recovery=None,
         logins=None,

@@ -60,11 +60,11 @@ def measure_service(recorded: Round) -> ServiceFigures:
         return ServiceFigures()
     clients = recorded.clients.values()
     # Compare each client's service before the fault began with its service once things had calmed down.
-    begun = injection_start(recorded)
-    calm = time_all_recovered(clients, max(t0, recorded.reverted_at or 0))
+    injected_at = injection_start(recorded)
+    all_recovered_at = time_all_recovered(clients, max(t0, recorded.reverted_at or 0))
     worse = dict.fromkeys(paths_still_relapsing(recorded), KEPT_FAILING)
     for client in clients:
-        if fact := degradation_at_end(client, begun, calm):
+        if fact := degradation_at_end(client, injected_at, all_recovered_at):
             worse[client.path] = STAYED_SLOW if fact.what is What.STAYED_SLOW else KEPT_FAILING
     return ServiceFigures(
         users={

@@ -1,9 +1,10 @@
-"""Works out what a fault did to writes and to logins, over all rounds of its experiment.
+"""Defines the two records that the impact on writes, on logins and on the user's applications all have.
 
-Both have one main figure, the worst round's time without service. The other fields say what that figure would hide.
+`OutageTime` is the main figure: the worst round's time without service. `Aftermath` is what that figure would hide.
 
-Three kinds of clients write: our probers, stock client libraries with their usual settings, and the user's own
-applications. Logins come from our login prober and from Locust, whose simulated people retry.
+An experiment injects one fault in several rounds, and a `MeasuredRound` has the figures of one. A `Verdict` is the
+result of one promise (a checker function with a bound) over all rounds. A client is known by its path, such as
+`postgresql/fresh`.
 """
 
 from __future__ import annotations
@@ -72,7 +73,7 @@ def worst_verdict(verdicts: Iterable[Verdict]) -> Verdict | None:
 
 
 def worst_judgement_by(checker: str, verdicts: Iterable[Verdict]) -> str:
-    """Return the worst word that a checker gave."""
+    """Return the worst of one checker's verdicts, such as `fail`."""
     return worst_judgement(*(each.verdict for each in verdicts if each.checker == checker))
 
 
@@ -87,17 +88,22 @@ class Aftermath(NamedTuple):
 
 
 def aftermath_for(
-    verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound], chosen: Callable[[str], bool]
+    verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound], is_chosen: Callable[[str], bool]
 ) -> Aftermath:
-    """Return the aftermath for the `chosen` paths.
+    """Return the aftermath for the paths that `is_chosen` accepts.
 
     Failures near a round's end count only if they broke the promise of normal service. Runs without that promise ended
     soon after the outage, so such failures are part of it.
     """
     normal_service = worst_judgement_by("normal_service", verdicts)
-    ways = {how for one in rounds for path, how in one.served.worse.items() if chosen(path)}
-    worse = sorted(ways if normal_service == FAIL else ways & {STAYED_SLOW})
-    needed_undo = {path for one in rounds for path in one.served.aided if chosen(path)}
+    degradations = {
+        degradation
+        for measured_round in rounds
+        for path, degradation in measured_round.served.worse.items()
+        if is_chosen(path)
+    }
+    worse = sorted(degradations if normal_service == FAIL else degradations & {STAYED_SLOW})
+    needed_undo = {path for measured_round in rounds for path in measured_round.served.aided if is_chosen(path)}
     if needed_undo:
         return Aftermath(FAIL, worse, needed_undo)
     return Aftermath(normal_service if worse else NOT_RUN, worse, needed_undo)
@@ -105,20 +111,22 @@ def aftermath_for(
 
 def time_without_service(promise: Verdict | None, outages: Iterable[tuple[Round, Outage]]) -> OutageTime:
     """Return the worst of the outages that some clients had in some rounds, and what is promised about it."""
-    measured = sorted((each for each in outages if each[1].operations), key=lambda each: each[1].ms)
+    with_operations = [(recorded, outage) for recorded, outage in outages if outage.operations]
+    shortest_first = sorted(with_operations, key=lambda round_and_outage: round_and_outage[1].ms)
     time = OutageTime(
-        ms=measured[-1][1].ms if measured else None,
-        ended=all(outage.ended or not outage.failed for _, outage in measured),
-        by_older_rule=any(not recorded.rules.counts_held_requests for recorded, _ in measured),
-        by_round={recorded.number: outage for recorded, outage in measured},  # a round's longest comes last
+        ms=max((outage.ms for _, outage in shortest_first), default=None),
+        ended=all(outage.ended or not outage.failed for _, outage in shortest_first),
+        by_older_rule=any(not recorded.rules.counts_held_requests for recorded, _ in shortest_first),
+        by_round={recorded.number: outage for recorded, outage in shortest_first},  # a round's longest one stays
     )
     if promise is None:
         return time
-    time = replace(time, verdict=promise.verdict, checker=promise.checker, allows_no_failure=True)
-    if promise.checker == NO_FAILED_LOGINS_CHECKER:
-        return time
-    if promise.checker in (AFTER_HEAL_CHECKER, LOGINS_AFTER_WAVE_CHECKER):
+    time = replace(time, verdict=promise.verdict, checker=promise.checker)
+    if promise.checker == NO_FAILED_LOGINS_CHECKER:  # its bound is a count, and limits no time
+        return replace(time, allows_no_failure=True)
+    if promise.checker in (AFTER_HEAL_CHECKER, LOGINS_AFTER_WAVE_CHECKER):  # these count from the fault's end
         judged_ms = promise.worst
     else:
-        judged_ms = max((judged_outage_ms(outage, recorded, promise) for recorded, outage in measured), default=None)
+        judged_times = (judged_outage_ms(outage, recorded, promise) for recorded, outage in shortest_first)
+        judged_ms = max(judged_times, default=None)
     return replace(time, bound=promise.bound, judged_ms=judged_ms, allows_no_failure=not promise.bound)

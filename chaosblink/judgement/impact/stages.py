@@ -78,13 +78,13 @@ def _first_to_serve(recorded: Round, failover: Failover) -> str:
     """Return the leader that ended the outage. After several failovers, that need not be the last one."""
     if len(failover.promotions) < 2:
         return failover.new_leader
-    group = leadership_of(recorded)
-    served = (
+    leadership = leadership_of(recorded)
+    serving_terms = (
         term
-        for term in group.observed_terms
-        if term.since > recorded.fault_at and (term.writes or group.lasts_to_end(term))
+        for term in leadership.observed_terms
+        if term.since > recorded.fault_at and (term.writes or leadership.lasts_to_end(term))
     )
-    return next((term.server for term in served), failover.new_leader)
+    return next((term.server for term in serving_terms), failover.new_leader)
 
 
 def has_leader(recorded: Round) -> bool:
@@ -99,12 +99,12 @@ def _first_answer_as_new_leader(roles: list[Event], t0: int, server: str) -> Eve
     for event in roles:
         if _asked_at(event) < t0:
             continue
-        name = instance_of(event)
+        server_name = instance_of(event)
         if not is_leader_answer(event):
-            stepped_down.add(name)
+            stepped_down.add(server_name)
             continue
-        never_stopped_leading = name in led_before and name not in stepped_down
-        if server in ("", name) and not never_stopped_leading:
+        never_stopped_leading = server_name in led_before and server_name not in stepped_down
+        if server in ("", server_name) and not never_stopped_leading:
             return event
     return None
 

@@ -1,4 +1,8 @@
-"""Counts the acknowledged, lost and wrong writes of each store in one round, for the report."""
+"""Counts the acknowledged, lost and wrong writes of each store in one round, for the report.
+
+A round is one injected fault, and a store is one replicated database. Every write stores a unique id, and the *final
+reads* list the ids on each server at the round's end.
+"""
 
 from __future__ import annotations
 
@@ -78,5 +82,5 @@ def _figures_of_store(recorded: Round, store: str, writes: list[Operation]) -> S
         phantom=max(len(copy.phantoms + copy.unwritten) for copy in copies),
         duplicate=max(len(copy.duplicates) for copy in copies),
         why="; ".join(f"{read.instance}: {read.why or 'incomplete'}" for read in incomplete),
-        lost_directly=max(copy.ways.get(BY_DIRECT_WRITER, 0) for copy in copies),
+        lost_directly=max(copy.lost_by_route.get(BY_DIRECT_WRITER, 0) for copy in copies),
     )

@@ -1,4 +1,8 @@
-"""Counts the writes that a fault lost or damaged, over all rounds of its experiment."""
+"""Counts the writes that a fault lost or damaged, over all rounds of its experiment, for its row in the report.
+
+An experiment injects one fault in several rounds, and a `MeasuredRound` has the figures of one. A `Verdict` is the
+result of one promise (a checker function with a bound) over all rounds. A store is one replicated database.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +17,8 @@ from chaosblink.judgement.impact.measured import MeasuredRound, wrote_to_a_store
 from chaosblink.judgement.impact.service import (
     worst_verdict,
 )
-from chaosblink.judgement.impact.store_figures import sum_stores
+from chaosblink.judgement.impact.store_figures import StoreFigures, sum_stores
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, UNKNOWN, Verdict
-
-# Data
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,35 +50,48 @@ def data_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) ->
     """Count the acknowledged writes that were lost or wrong in all rounds, including those that no promise covers."""
     if wrote_to_a_store(rounds):  # an application that cannot be read casts no doubt on the store, but its losses count
         verdicts = [each for each in verdicts if each.verdict != UNKNOWN or not each.is_about_application]
-    promise = worst_verdict(each for each in verdicts if get_checker(each.checker).is_about_loss)
-    word = promise.verdict if promise else NOT_RUN
-    broken = sorted((each for each in verdicts if each.verdict == FAIL), key=lambda each: -(each.worst or 0))
-    wrong = list(dict.fromkeys(filter(None, (get_checker(each.checker).wrong_data for each in broken))))
-
-    stores, ways = [store for one in rounds for store in one.stores], Counter[str]()
-    for each in stores:
-        ways.update(
-            {describe_route(each.store): (each.lost or 0) - each.lost_directly, BY_DIRECT_WRITER: each.lost_directly}
-        )
-    counts = sum_stores(stores)
+    on_loss = worst_verdict(each for each in verdicts if get_checker(each.checker).is_about_loss)
+    judgement_on_loss = on_loss.verdict if on_loss else NOT_RUN
+    other_damage = _other_damage(verdicts)
+    stores = [store for each in rounds for store in each.stores]
+    totals = sum_stores(stores)
+    # If the clients' recording is lost, every stored write looks like a phantom.
+    phantoms_are_doubtful = judgement_on_loss == UNKNOWN and not other_damage
     return DataImpact(
-        verdict=FAIL if wrong else word,
-        promise=promise,
-        lost=promise.worst if promise and get_checker(promise.checker).counts_losses else counts.lost,
-        phantom=0 if word == UNKNOWN and not wrong else counts.phantom,  # any write of a lost recording looks like one
-        duplicate=counts.duplicate,
-        vanished=any(stores_that_lost_most_data(one.recorded, beyond_turnover=True) for one in rounds),
-        wrong=wrong,
-        ways={way: count for way, count in ways.items() if count > 0},
-        kinds={kind: _tally_of(kind, rounds) for one in rounds for kind in one.kinds_of_writes},
-        only_confirmed=any(one.only_confirmed for one in rounds),
-        not_looked_for=sum((one.not_looked_for for one in rounds), Counter[str]()),
+        verdict=FAIL if other_damage else judgement_on_loss,
+        promise=on_loss,
+        lost=on_loss.worst if on_loss and get_checker(on_loss.checker).counts_losses else totals.lost,
+        phantom=0 if phantoms_are_doubtful else totals.phantom,
+        duplicate=totals.duplicate,
+        vanished=any(stores_that_lost_most_data(each.recorded, beyond_turnover=True) for each in rounds),
+        wrong=other_damage,
+        ways=_lost_by_route(stores),
+        kinds={kind: _tally_of(kind, rounds) for each in rounds for kind in each.kinds_of_writes},
+        only_confirmed=any(each.only_confirmed for each in rounds),
+        not_looked_for=sum((each.not_looked_for for each in rounds), Counter[str]()),
     )
+
+
+def _other_damage(verdicts: Sequence[Verdict]) -> list[str]:
+    """Return what the broken promises say about the data, such as `wrong reads`; the highest figure comes first."""
+    broken = sorted((each for each in verdicts if each.verdict == FAIL), key=lambda each: -(each.worst or 0))
+    damage = (get_checker(each.checker).wrong_data for each in broken)
+    return list(dict.fromkeys(filter(None, damage)))
+
+
+def _lost_by_route(stores: Sequence[StoreFigures]) -> dict[str, int]:
+    lost: Counter[str] = Counter()
+    for figures in stores:
+        lost[describe_route(figures.store)] += (figures.lost or 0) - figures.lost_directly
+        lost[BY_DIRECT_WRITER] += figures.lost_directly
+    return {route: count for route, count in lost.items() if count > 0}
 
 
 def _tally_of(kind: str, rounds: Sequence[MeasuredRound]) -> WriteTally:
     """Add up one kind of writes over the rounds in which a leader was read."""
-    tallies = [one.kinds_of_writes[kind] for one in rounds if kind in one.kinds_of_writes]
+    tallies = [
+        measured_round.kinds_of_writes[kind] for measured_round in rounds if kind in measured_round.kinds_of_writes
+    ]
     read = [each for each in tallies if each.lost is not None]
     waited_ms = max((each.waited_ms for each in tallies if each.waited_ms is not None), default=None)
     lost = sum(each.lost or 0 for each in read) if read else None

@@ -1,4 +1,12 @@
-"""Works out what a fault did to writes, over all rounds of its experiment."""
+"""Works out what a fault did to writes, over all rounds of its experiment, for its row in the report.
+
+The main figure is the worst round's time without writes. The other fields say what that figure would hide. Three kinds
+of clients write: our probers, client libraries with their usual settings, and the user's own applications. Each client
+is known by its path, such as `postgresql/fresh`.
+
+An experiment injects one fault in several rounds, and a `MeasuredRound` has the figures of one. A `Verdict` is the
+result of one promise (a checker function with a bound) over all rounds.
+"""
 
 from __future__ import annotations
 
@@ -31,9 +39,6 @@ MIN_EXTRA_LIBRARY_MS = 1000
 _LIBRARY_CHECKERS = ("applications", "each_stock_outage")
 
 
-# Writes
-
-
 class LibraryOutage(NamedTuple):
     """The time for which a stock client library could not write."""
 
@@ -56,8 +61,9 @@ class WriteImpact:
     failed: float
     """How many writes failed under that promise, in all rounds."""
     worse: list[str]
-    """As in `Aftermath`."""
+    """How writers were served worse at the end than before: `stayed slow`, `kept failing`, or both."""
     prober_needed_undo: bool
+    """Whether a prober was served again only after we undid the fault; the next field is the same for libraries."""
     library_needed_undo: bool
     needs_victims: bool
     """Whether the fault hit most of the store's servers, so that writes had to wait for one of them."""
@@ -70,36 +76,40 @@ class WriteImpact:
 def write_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> WriteImpact:
     """Return what happened to writes in an experiment with these verdicts and rounds."""
     # 1. The main figure comes from the most important promise about our own writers.
-    our_verdicts, our_rounds = verdicts, rounds
+    our_verdicts = verdicts
+    our_rounds = rounds
     if wrote_to_a_store(rounds):
-        our_verdicts, our_rounds = without_application_verdicts(verdicts), [*map(_without_applications, rounds)]
+        our_verdicts = without_application_verdicts(verdicts)
+        our_rounds = [*map(_without_applications, rounds)]
     downtime, *other_downtimes = downtimes_worst_first(our_verdicts, our_rounds)
     no_failures = worst_verdict(filter(_forbids_failed_writes, our_verdicts))
     time = _time_without_writes(downtime, no_failures)
 
     # 2. Writers may have stayed slow, or a client library may have needed longer than our probers.
-    after = aftermath_for(verdicts, rounds, _is_our_writer)
-    probers = {path.path for one in rounds for path in one.paths}
-    late_library = None if after.needed_undo else worst_verdict(filter(_is_late_library, verdicts))
+    aftermath = aftermath_for(verdicts, rounds, _is_our_writer)
+    probers = {path.path for measured_round in rounds for path in measured_round.paths}
+    late_library = None if aftermath.needed_undo else worst_verdict(filter(_is_late_library, verdicts))
 
     return WriteImpact(
-        verdict=worst_judgement(time.verdict, after.verdict, late_library.verdict if late_library else NOT_RUN),
+        verdict=worst_judgement(time.verdict, aftermath.verdict, late_library.verdict if late_library else NOT_RUN),
         time=time,
         downtime=downtime,
         other_store_ms=_longest_of_a_store(other_downtimes),
         no_failures=no_failures,
         failed=_sum_of_rounds(no_failures) if no_failures else 0,
-        worse=after.worse,
-        prober_needed_undo=bool(after.needed_undo & probers),
-        library_needed_undo=bool(after.needed_undo - probers),
-        needs_victims=bool(time.ms) and any(one.served.needs_victims for one in rounds),
+        worse=aftermath.worse,
+        prober_needed_undo=bool(aftermath.needed_undo & probers),
+        library_needed_undo=bool(aftermath.needed_undo - probers),
+        needs_victims=bool(time.ms) and any(measured_round.served.needs_victims for measured_round in rounds),
         late_library=late_library,
         unlimited_library=_unlimited_library(verdicts, rounds, at_least_ms=(time.ms or 0) + MIN_EXTRA_LIBRARY_MS),
     )
 
 
-def _without_applications(one: MeasuredRound) -> MeasuredRound:
-    return replace(one, paths=[each for each in one.paths if not each.path.startswith(USER_PATH_PREFIX)])
+def _without_applications(measured_round: MeasuredRound) -> MeasuredRound:
+    return replace(
+        measured_round, paths=[each for each in measured_round.paths if not each.path.startswith(USER_PATH_PREFIX)]
+    )
 
 
 def _is_our_writer(path: str) -> bool:
@@ -118,11 +128,12 @@ def _forbids_failed_writes(verdict: Verdict) -> bool:
 
 def _time_without_writes(downtime: Downtime[MeasuredRound], no_failures: Verdict | None) -> OutageTime:
     """Return the worst round's time, together with what is promised about it."""
-    worst, ms = downtime.worst, None
+    worst = downtime.worst
+    ms = None
     if worst and (worst.ms or (worst.complete and downtime.verdict != UNKNOWN)):
         ms = worst.ms  # only a complete recording can prove a time of 0
 
-    if downtime.checker:
+    if downtime.checker:  # a promise limits the time; a bound of 0 means that no write may fail
         allows_no_failure = not downtime.bound
     elif no_failures:
         # If writes failed and the promise was kept all the same, it must be about other stores.
@@ -166,7 +177,9 @@ def _unlimited_library(
     """Return the longest outage of a library on a store for which libraries have no promise."""
     selectors = [each.terms.stores or "under-fault" for each in verdicts if each.checker in _LIBRARY_CHECKERS]
     outages = []
-    for one in rounds:
-        limited = {store for selector in selectors for store in one.recorded.stores(selector)}
-        outages += [LibraryOutage(ms, path) for path, ms in one.libraries.items() if store_of(path) not in limited]
+    for measured_round in rounds:
+        limited = {store for selector in selectors for store in measured_round.recorded.stores(selector)}
+        outages += [
+            LibraryOutage(ms, path) for path, ms in measured_round.libraries.items() if store_of(path) not in limited
+        ]
     return max((each for each in outages if each.ms >= at_least_ms), default=None)

@@ -17,7 +17,7 @@ from dataclasses import replace
 from typing import Any
 
 from chaosblink.components.advice import LikelyCause
-from chaosblink.judgement.checkers.terms import TwoLeaderPeriod
+from chaosblink.judgement.checkers.two_leader_period import TwoLeaderPeriod
 from chaosblink.judgement.impact.downtime import Downtime, downtimes_worst_first
 from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
 from chaosblink.recording.verdicts import FAIL, Verdict

@@ -30,7 +30,9 @@ def first_page_values(
     summary: Summary, own: Snapshot, compared: Comparison | None, decision: Decision | None
 ) -> TemplateValues:
     """Return the faults of the first page, those that move to the details, and the waivers."""
-    worse = Counter(change.new.experiment for change in (compared.of(WORSE) if compared else []) if change.new)
+    worse = Counter(
+        change.new.experiment for change in (compared.changes_with(WORSE) if compared else []) if change.new
+    )
     faults = sorted(summary.faults, key=lambda fault: _worry(fault, worse[fault.experiment]))
     skipped = [*view.notes_on_skipped(summary)]
     return {

@@ -16,8 +16,9 @@ from typing import NamedTuple
 from chaosblink.components import LEADER_ROLES
 from chaosblink.history import LOCUST_PATH, Event, Operation
 from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.checkers.facts import format_duration
-from chaosblink.judgement.checkers.logins import PATH, count_logins
+from chaosblink.judgement.checkers.logins import count_logins
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import split_by_outcome
 from chaosblink.judgement.impact.stages import victims_of
@@ -90,7 +91,7 @@ def _failures_by_change(recorded: Round) -> tuple[list[Operation], dict[_ServerC
     latest_first = sorted(_changes_while_served(recorded), reverse=True)
     failed: list[Operation] = []
     by_change: dict[_ServerChange, list[Operation]] = {}
-    for client in recorded.clients_for(PATH):
+    for client in recorded.clients_for(LOGIN_PATH):
         counted_ids = {id(op) for op in count_logins(recorded, client.path).failed if op.end > recorded.fault_at}
         for series in split_by_outcome(client.operations):
             if not (failures := [op for op in series if id(op) in counted_ids]):
@@ -104,7 +105,7 @@ def _failures_by_change(recorded: Round) -> tuple[list[Operation], dict[_ServerC
 def _changes_while_served(recorded: Round) -> Iterator[_ServerChange]:
     """Yield the changes at which logins worked. A server that returns in the middle of an outage has not caused it."""
     t0 = recorded.fault_at
-    prober = recorded.clients_for(PATH)[0]
+    prober = recorded.clients_for(LOGIN_PATH)[0]
     outages = [(t0 + start_ms * 1e6, t0 + end_ms * 1e6) for start_ms, end_ms in outage_of(prober, t0).failures.spans]
     failure_times = [op.end for op in prober.operations if op.outcome != "ok"]
 
