@@ -75,11 +75,17 @@ def _read_store(spec: Spec, store: str) -> list[FinalRead]:
 
 
 def _read_once(spec: Spec, store: str, step_down_deadline: float) -> list[FinalRead]:
-    """Ask a store's servers for their roles, and read them. If two claim to lead, first wait for one to step down."""
-    component = store.partition("-")[0]
-    server_class = components.SERVER_CLASSES[component]
+    """Make one read of each of a store's servers."""
     make_reader = _reader_factory(store) or store_named
     reader = make_reader(spec, store)
+    return read_servers(store, reader, _settled_roles(spec, store, step_down_deadline))
+
+
+def _settled_roles(spec: Spec, store: str, step_down_deadline: float) -> dict[Instance, str]:
+    """Return each server's role, empty if it is silent. If two claim to lead, first wait for one to step down."""
+    component = store.partition("-")[0]
+    server_class = components.SERVER_CLASSES[component]
+    leader_role = server_class.leading  # empty for a store without a leader
     servers = spec.instances_of(component)
     if store != component:  # shard N consists of the servers with the ordinal N - 1
         servers = [server for server in servers if f"{component}-{server.ordinal + 1}" == store]
@@ -87,15 +93,15 @@ def _read_once(spec: Spec, store: str, step_down_deadline: float) -> list[FinalR
 
     def has_at_most_one_leader() -> bool:
         """Ask every server again, and leave the answers in `roles`."""
-        roles.update({one: asking.ask_for_role(server_class, one, spec.known, ROLE_WITHIN_S).role for one in servers})
-        leader_role = server_class.leading
+        for server in servers:
+            roles[server] = asking.ask_for_role(server_class, server, spec.known, ROLE_WITHIN_S).role
         return not leader_role or list(roles.values()).count(leader_role) < 2
 
     if not has_at_most_one_leader():
         time_left_s = max(0.0, step_down_deadline - time.monotonic())
         with suppress(Timeout):
             until(has_at_most_one_leader, time_left_s, "only one server leads", every=0.5)
-    return read_servers(store, reader, roles)
+    return roles
 
 
 def read_servers(store: str, reader: Reader, roles: dict[Instance, str]) -> list[FinalRead]:
@@ -115,7 +121,7 @@ def _read_server(store: str, instance: Instance, role: str, reader: Reader, lead
     """Read one server after it has reached the positions of its leaders."""
     server_class = components.SERVER_CLASSES[instance.component]
     is_follower = bool(server_class.leading) and role != server_class.leading
-    if not role:  # an empty role means that the server did not answer
+    if not role:
         return failed_read(store, instance, role, "no answer")
     if is_follower and len(leader_positions) != 1:
         return failed_read(store, instance, role, f"{len(leader_positions)} leaders: nothing to wait for")
@@ -129,8 +135,9 @@ def _read_server(store: str, instance: Instance, role: str, reader: Reader, lead
             return FinalRead(store, instance.name, role, time.monotonic_ns(), sorted(leaders_ids), inferred=True)
         read_at = time.monotonic_ns()
         ids = reader.ids(instance)
-        removed, why = reader.removed_by_policy(ids) if isinstance(reader, Store) else ([], "")  # such as evictions
-        return FinalRead(store, instance.name, role, read_at, ids, removed=removed, removed_why=why)
+        # A write that the store has removed on purpose, as by an eviction, is not lost.
+        removed_ids, evidence = reader.removed_by_policy(ids) if isinstance(reader, Store) else ([], "")
+        return FinalRead(store, instance.name, role, at=read_at, ids=ids, removed=removed_ids, removed_why=evidence)
     except Exception as error:  # client libraries raise their own types
         return failed_read(store, instance, role, f"{type(error).__name__}: {error}")
 

@@ -16,6 +16,7 @@ import os
 import socket
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 from chaosblink.clients import workload
 from chaosblink.instances import authority
@@ -33,6 +34,13 @@ MAX_RATE_PER_WORKER = 300
 MASTER_PORT = 5557
 """Locust's default, at which worker pods find their master."""
 LOCUSTFILE = LOADTESTS / "locustfile.py"
+
+
+class LocustCommand(NamedTuple):
+    """A command line, and the environment variables to add for it."""
+
+    words: list[str]
+    variables: dict[str, str]
 
 
 def environment(target: Target) -> dict[str, str]:
@@ -56,26 +64,26 @@ def target_options(target: Target) -> list[str]:
 
 def closed_loop_command(
     target: Target, logins: Path, users: int = DEFAULT_USERS, think_s: float = 1.0
-) -> tuple[list[str], dict[str, str]]:
+) -> LocustCommand:
     """Return command and environment for a fixed number of users. Each request adds a line to the file `logins`."""
     options = ["--headless", "--users", str(users), "--spawn-rate", str(users), "--shape", "steady"]
     options += ["--think-s", str(think_s)]
     options += ["--logins", str(logins), "--only-summary", "--loglevel", "WARNING"]
-    return base_command(target, *options), environment(target)
+    return LocustCommand(base_command(target, *options), environment(target))
 
 
-def open_loop_command(target: Target, logins: Path, rate: float, workers: int = 0) -> tuple[list[str], dict[str, str]]:
+def open_loop_command(target: Target, logins: Path, rate: float, workers: int = 0) -> LocustCommand:
     """Return command and environment for `rate` requests a second. Without `workers`, use as many as that needs."""
-    worker_pods = int(os.environ.get(WORKER_PODS_VARIABLE, 0))
+    worker_pods = int(os.environ.get(WORKER_PODS_VARIABLE, 0))  # in a cluster, the workers may be pods of their own
     workers = worker_pods or workers or min(math.ceil(rate / MAX_RATE_PER_WORKER), max_workers())
-    command, variables = closed_loop_command(
-        target, logins, users=workers
-    )  # one Locust user generates each worker's arrivals
+    # With `--rate`, our locustfile has one Locust user in each worker, who generates that worker's arrivals.
+    command, variables = closed_loop_command(target, logins, users=workers)
     if worker_pods:
         command += ["--master", "--expect-workers", str(worker_pods), "--together"]
     else:
         command += worker_process_options(workers)
-    return [*command, "--rate", str(rate), "--retries", str(LOGIN_RETRIES), "--precedence"], variables
+    command += ["--rate", str(rate), "--retries", str(LOGIN_RETRIES), "--precedence"]
+    return LocustCommand(command, variables)
 
 
 def max_workers() -> int:
@@ -93,9 +101,10 @@ def worker_process_options(workers: int) -> list[str]:
     return ["--processes", str(workers), "--together", *master]
 
 
-def recorded_users_command(locustfile: Path, history: Path) -> tuple[list[str], dict[str, str]]:
+def recorded_users_command(locustfile: Path, history: Path) -> LocustCommand:
     """Return command and environment for the user's own locustfile; each request adds a line to `history`."""
-    return users_command(locustfile, LOCUSTFILE.with_name("own_requests.py")), {"OWN_HISTORY": str(history)}
+    command = users_command(locustfile, LOCUSTFILE.with_name("own_requests.py"))
+    return LocustCommand(command, {"OWN_HISTORY": str(history)})
 
 
 def users_command(*files: Path) -> list[str]:

@@ -54,14 +54,14 @@ class Route:
     """Its key in `Spec.routes`."""
 
     @classmethod
-    def described(cls, spec: Spec) -> Self | None:
+    def from_services(cls, spec: Spec) -> Self | None:
         """Make the route from the services; None if the platform lacks them."""
         raise NotImplementedError
 
     @classmethod
     def find(cls, spec: Spec) -> Self | None:
         """Return the route that `Spec.using` has set, or else the one that the services give."""
-        return cls(**spec.routes[cls.name]) if cls.name in spec.routes else cls.described(spec)
+        return cls(**spec.routes[cls.name]) if cls.name in spec.routes else cls.from_services(spec)
 
     @classmethod
     def of(cls, spec: Spec) -> Self:
@@ -86,7 +86,7 @@ class Spec:
     _: KW_ONLY
     services: Services = field(default_factory=dict)
     routes: dict[str, dict[str, Any]] = field(default_factory=dict)
-    """The routes that replace described ones; see `using`."""
+    """By `Route.name`, the fields of each route that replaces the one from the services; see `using`."""
     confirmed: bool = False
     """Whether a store that can ask a replica to confirm a write does so before the write counts."""
     final_read_deadline_s: float = 60.0
@@ -126,15 +126,15 @@ class Spec:
         """Return a secret by its file's name; OSError if there is none."""
         return read_secret_file(str(Path(self.secrets, name)))
 
-    def write(self, path: Path) -> Path:
+    def write(self, file: Path) -> Path:
         """Write as JSON (it holds no secrets, only names of their files)."""
-        path.write_text(json.dumps(asdict(self), indent=1), encoding="utf-8")
-        return path
+        file.write_text(json.dumps(asdict(self), indent=1), encoding="utf-8")
+        return file
 
 
-def read_spec(path: Path) -> Spec:
+def read_spec(file: Path) -> Spec:
     """Read a spec from its JSON file; TypeError or KeyError names a field that is unknown or missing."""
-    content: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
+    content: dict[str, Any] = json.loads(file.read_text(encoding="utf-8"))
     content["paths"] = [PathSpec(**item) for item in content["paths"]]
     content["instances"] = [Instance(**item) for item in content["instances"]]
     content["services"] = read_services(content)
@@ -146,6 +146,6 @@ def read_services(content: dict[str, Any]) -> Services:
     return {name: Service(**service) for name, service in content.get("services", {}).items()}
 
 
-def read_secret_file(path: str) -> str:
+def read_secret_file(file: str) -> str:
     """Return the value in a secret file, without its trailing newline; OSError when it cannot be read."""
-    return Path(path).read_text(encoding="utf-8").strip("\n")
+    return Path(file).read_text(encoding="utf-8").strip("\n")

@@ -1,8 +1,12 @@
 """Chooses which clients run during a round (one execution of a fault), and how often. The runner calls it beforehand.
 
-A path is one kind of client of one store, such as `etcd/fresh`. A sharded product has a store for each shard ("set"):
-`cache-1`, `cache-2`. The store under fault is in focus, and gets all its paths at full rate, and also patient writers,
-which have no deadline. Every other store is a bystander with one slow writer.
+A path is one kind of client of one store, such as `etcd/fresh`. A sharded product (`has_sets`) has a store for each
+shard: `cache-1`, `cache-2`. A round combines these paths:
+
+- `focus_paths`: all clients of the store under fault, at full rate;
+- `patient_paths`: further writers to that store, which have no deadline;
+- `bystander_paths`: one slow writer to every other store;
+- `login_paths` and `application_paths`: what the platform's users would notice.
 """
 
 from __future__ import annotations
@@ -93,15 +97,15 @@ def login_paths(spec: Spec) -> list[PathSpec]:
     return [login_path()] if logins_of(spec).offered else []
 
 
-def focus_paths(component: str, set_number: int) -> list[PathSpec]:
+def focus_paths(component: str, shard_number: int) -> list[PathSpec]:
     """Return the paths that measure a fault in a component, at full rate. For a proxy, they are those of its store.
 
-    `set_number` is ignored for a store without sets. If there is no path, the logins measure the fault.
+    `shard_number` is ignored for a store without shards. If there is no path, the logins measure the fault.
     """
     server_class = components.SERVER_CLASSES.get(components.store_served_by(component))
     if server_class is None:
         return []
-    store = f"{server_class.name}-{set_number}" if server_class.has_sets else server_class.name
+    store = f"{server_class.name}-{shard_number}" if server_class.has_sets else server_class.name
     return [
         PathSpec(f"{store}/{client}", interval_ms, server_class.deadline_ms)
         for client, interval_ms in server_class.intervals.items()
@@ -112,8 +116,8 @@ def paths_of_all_stores(spec: Spec) -> list[PathSpec]:
     """Return the paths of all stores, slowed down so that they can run together, for a fault that may hit any."""
     paths = []
     for store in stores.names_on_platform(spec):
-        component, _, set_number = store.partition("-")
-        paths += focus_paths(component, int(set_number or 1))
+        component, _, shard_number = store.partition("-")
+        paths += focus_paths(component, int(shard_number or 1))
     return [replace(path, interval_ms=max(path.interval_ms, EVERY_STORE_INTERVAL_MS)) for path in paths]
 
 
@@ -126,27 +130,28 @@ def bystander_paths(focus: list[PathSpec], also_used: Iterable[str], every_store
         for store in bystanders
     ]
     already_running = {path.path for path in (*focus, *writers)}
-    further = [path for path in also_used if path not in already_running]
-    return writers + [
-        PathSpec(path, BYSTANDER_INTERVAL_MS, deadline_ms=deadlines_of_optional_paths()[path]) for path in further
+    further = [name for name in also_used if name not in already_running]
+    further_clients = [
+        PathSpec(name, BYSTANDER_INTERVAL_MS, deadline_ms=deadlines_of_optional_paths()[name]) for name in further
     ]
+    return writers + further_clients
 
 
 def patient_paths(spec: Spec, focus: list[PathSpec]) -> list[PathSpec]:
     """Return the patient writers of the stores in focus. With N stores, each writes N times less often."""
     names_in_focus = dict.fromkeys(store_of(path.path) for path in focus)
     stores_in_focus = [stores.store_named(spec, name) for name in names_in_focus if stores.is_store(name)]
-    rates = {path: _PATIENT_RATES[client_kind_of(path)] for store in stores_in_focus for path in store.patient_paths()}
+    rates = {name: _PATIENT_RATES[client_kind_of(name)] for store in stores_in_focus for name in store.patient_paths()}
     return [
-        PathSpec(path, rate.interval_ms * len(stores_in_focus), LAST_ANSWER_WITHIN_MS, rate.connections)
-        for path, rate in rates.items()
+        PathSpec(name, rate.interval_ms * len(stores_in_focus), LAST_ANSWER_WITHIN_MS, rate.connections)
+        for name, rate in rates.items()
     ]
 
 
 def deadlines_of_optional_paths() -> dict[str, int]:
     """Return the paths that an experiment may add, each with its deadline in ms.
 
-    Stores with sets are left out, because they always have writers.
+    Sharded stores are left out, because they always have writers.
     """
     server_classes = [server for server in components.SERVER_CLASSES.values() if not server.has_sets]
     return {f"{server.name}/{client}": server.deadline_ms for server in server_classes for client in server.intervals}
@@ -173,8 +178,8 @@ def application_paths(spec: Spec) -> list[PathSpec]:
     paths = []
     for name, service in spec.services.items():
         if name.startswith(USER_PATH_PREFIX):
-            path = user_path_name(name.removeprefix(USER_PATH_PREFIX), service.settings)
+            path_name = user_path_name(name.removeprefix(USER_PATH_PREFIX), service.settings)
             limit_ms = scalars.parse_duration(service.settings.get("limit", 0), "ms")
             deadline_ms = max(LOGIN_DEADLINE_MS, limit_ms)
-            paths.append(PathSpec(path, BYSTANDER_INTERVAL_MS, deadline_ms, limit_ms=limit_ms))
+            paths.append(PathSpec(path_name, BYSTANDER_INTERVAL_MS, deadline_ms, limit_ms=limit_ms))
     return paths

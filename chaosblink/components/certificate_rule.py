@@ -22,18 +22,18 @@ from chaosblink.components.questions import REPLY_TIMEOUT_S
 from chaosblink.components.rules import SILENT, Finding, Found, NotApplicable, Reader, Risk, Rule, Servers, Step
 from chaosblink.instances import Instance
 
-_MOST_NOTICE = timedelta(days=14)
+_EARLIEST_WARNING = timedelta(days=14)
 """The earliest warning before a certificate expires."""
-_LAST_SHARE = 0.1
+_OVERDUE_SHARE_OF_LIFE = 0.1
 """A certificate is overdue only in this last share of its life. Automatic renewals come earlier."""
-_MOST_OWN_CAS = 20
+_MAX_OWN_CAS = 20
 """A file with more CAs is a system's bundle, which its distribution renews."""
 
 
 class ServerCertificate(NamedTuple):
     """A server's certificate, and the trusted CA that has signed it, if that is the user's own."""
 
-    own: x509.Certificate
+    leaf: x509.Certificate
     issuer: x509.Certificate | None
 
 
@@ -41,21 +41,21 @@ def fetch_certificate(
     server: Instance,
     ca_file: str,
     host: str = "",
-    own: str = "",
-    begin: Callable[[socket.socket], bool] = lambda _: True,
+    client_certificate: str = "",
+    start_tls: Callable[[socket.socket], bool] = lambda _: True,
 ) -> ServerCertificate | None:
     """Return a server's certificate, valid or not, without sending a secret.
 
-    `own` is the file of our client certificate. `begin` does what the protocol needs before the handshake; if it finds
-    that the server has no TLS, the result is None.
+    `client_certificate` is a file, for a server that demands one. `start_tls` does what the protocol needs before the
+    handshake; if it finds that the server has no TLS, the result is None.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
-    if own:
-        context.load_cert_chain(own)
+    if client_certificate:
+        context.load_cert_chain(client_certificate)
     with socket.create_connection((server.address, server.port), REPLY_TIMEOUT_S) as plain:
-        if not begin(plain):
+        if not start_tls(plain):
             return None
         with context.wrap_socket(plain, server_hostname=host or server.address) as secured:
             certificate = x509.load_der_x509_certificate(secured.getpeercert(binary_form=True) or b"")
@@ -67,7 +67,7 @@ def fetch_certificate(
 def _issuer_among_own_cas(certificate: x509.Certificate, ca_file: str) -> x509.Certificate | None:
     """Return the user's CA that has issued a certificate. If the CA was renewed, return its latest certificate."""
     pem = Path(ca_file).read_bytes() if ca_file else b""
-    has_own_cas = 0 < pem.count(b"BEGIN CERT") <= _MOST_OWN_CAS
+    has_own_cas = 0 < pem.count(b"BEGIN CERT") <= _MAX_OWN_CAS
     cas = x509.load_pem_x509_certificates(pem) if has_own_cas else []
     issuers = [ca for ca in cas if ca.subject == certificate.issuer and ca != certificate]
     return max(issuers, key=lambda ca: ca.not_valid_after_utc, default=None)
@@ -86,40 +86,42 @@ def certificate_rule(kind: str, experiment: str, reader: Reader[ServerCertificat
         effect="clients will refuse a server whose certificate has expired",
         fix=f"renew it, then {reload}",
         experiment=experiment,
-        check=lambda servers: _expiring(servers, reader),
+        check=lambda servers: _check_expiry(servers, reader),
         step=Step.REACH,
     )
 
 
-def _expiring(servers: Servers, reader: Reader[ServerCertificate | None]) -> Found:
+def _check_expiry(servers: Servers, reader: Reader[ServerCertificate | None]) -> Found:
     """Yield a finding for each certificate of a server or of its CA that has expired, or soon will."""
     if servers.is_endpoint:  # a managed service, whose provider renews the certificates
         raise NotApplicable
     # A server may have failed to tell its role just because its certificate has expired, so we ask that one too.
     asked = [server for server, answer in servers.answers.items() if answer.role or "certificate" in answer.trouble]
-    without_roles = replace(servers, answers={})  # otherwise `each` would skip a server that has told no role
+    # `each` calls the reader for each server, and notes its errors in `gaps`, which this copy shares. With the
+    # `answers`, it would skip a server that has told no role.
+    without_roles = replace(servers, answers={})
     certificates = {name: pair for name, pair in without_roles.each(reader, asked).items() if pair}
     all_were_read = not servers.gaps
     if not certificates and all_were_read:  # no server uses TLS
         raise NotApplicable
-    for name, (own, issuer) in certificates.items():
+    for name, (leaf, issuer) in certificates.items():
         # A short life is deliberate only if the other servers have it too.
-        usual_life = max(_life(pair.own) for pair in certificates.values() if pair.own.issuer == own.issuer)
-        yield from _if_overdue(f"the certificate of {name}", own, usual_life)
+        usual_life = max(_lifetime(pair.leaf) for pair in certificates.values() if pair.leaf.issuer == leaf.issuer)
+        yield from _expiry_findings(f"the certificate of {name}", leaf, usual_life)
         if issuer:
             fix = "let every client and server trust a new CA beside the old one, and only then renew the certificates"
-            yield from _if_overdue("the CA's certificate", issuer, _life(issuer), fix)
+            yield from _expiry_findings("the CA's certificate", issuer, _lifetime(issuer), fix)
 
 
-def _life(certificate: x509.Certificate) -> timedelta:
+def _lifetime(certificate: x509.Certificate) -> timedelta:
     return certificate.not_valid_after_utc - certificate.not_valid_before_utc
 
 
-def _if_overdue(what: str, certificate: x509.Certificate, life: timedelta, fix: str = "") -> Found:
+def _expiry_findings(what: str, certificate: x509.Certificate, life: timedelta, fix: str = "") -> Found:
     """Yield a finding if a certificate has expired, and a risk if little of its usual `life` is left."""
     end = certificate.not_valid_after_utc
     now = datetime.now(UTC)
     if end <= now:
         yield Finding(f"{what} expired on {end:%Y-%m-%d at %H:%M} UTC", fix)
-    elif end - now < min(_MOST_NOTICE, _LAST_SHARE * life):
+    elif end - now < min(_EARLIEST_WARNING, _OVERDUE_SHARE_OF_LIFE * life):
         yield Risk(f"{what} expires on {end:%Y-%m-%d at %H:%M} UTC", fix)

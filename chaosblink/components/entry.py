@@ -4,7 +4,7 @@ Each product's `Server` class names a subclass of `Entry`, and the file's loader
 
 - settings, which are plain text in the file;
 - an account, whose values (password, token, CA) are read from variables, files or Kubernetes Secrets;
-- the keys of its place, which is where the servers run (on hosts, in containers or in pods). They are declared there.
+- keys that find its servers on hosts, in containers or in pods. The loader declares those.
 
 Settings and account end up in a `Service`, which tells our clients how to reach the product. A store is a product that
 holds data, and to which the clients write.
@@ -37,7 +37,7 @@ class Setting:
     from_account: bool = False
     """Whether it falls back to the account's value of the same name, such as the user name in a Secret."""
     is_endpoint: bool = False
-    """Whether it names a host and a port, which the place resolves like the entry's own service."""
+    """Whether it names a host and a port, which the loader resolves like the entry's own service."""
     in_cluster: bool = True
     """Whether an entry for pods takes it too."""
 
@@ -86,7 +86,12 @@ def with_system_ca(values: EntryValues, wanted: bool) -> EntryValues:
 class Entry:
     """A product's entry in a platform file. The defaults fit a store with an optional account.
 
-    The place adds the keys that find the servers and the account, and the bounds of time.
+    The loader adds the keys that find the servers and the account, and the bounds of time. It calls these when it:
+
+    1. expands the file: `from_url` for an entry with a URL, and otherwise `from_caller`;
+    2. validates it: `required` and `contradictions`;
+    3. has read the account's secrets: `values` merges them with the settings, and `needed` says which must be there;
+    4. builds the `Service` for the clients: `for_clients` and `checks_names`, and finally `environment`.
     """
 
     settings: ClassVar[Mapping[str, Setting]] = {"username": USERNAME}
@@ -134,7 +139,7 @@ class Entry:
 
     @classmethod
     def required(cls) -> list[str]:
-        """Return the keys that an entry must have, if its place has them."""
+        """Return the keys that an entry must have, if they exist where its servers run."""
         needs = {"service": cls.has_service, "secret": cls.needs_account}
         needs |= {key: setting.required for key, setting in cls.settings.items()}
         return [key for key, needed in needs.items() if needed]
@@ -167,7 +172,9 @@ class Entry:
         defaults = {name: setting.default for name, setting in cls.settings.items() if setting.default}
         settings = {name: value for name, value in values.items() if name in cls.settings}
         secrets = {name: value for name, value in values.items() if name not in cls.settings}
-        return {"host": host} | defaults | settings, {"password": ""} | secrets
+        all_settings = {"host": host} | defaults | settings
+        all_secrets = {"password": ""} | secrets
+        return all_settings, all_secrets
 
     @classmethod
     def environment(cls, service: Service) -> dict[str, str]:  # noqa: ARG003

@@ -86,38 +86,38 @@ class CallLink(Link):
         """`connect` returns the driver's client, and `ask` queries with it."""
         self._connect = connect
         self._ask = ask
-        self._current: _Caller | None = None
-        self._callers: list[_Caller] = []
+        self._current_thread: _DriverThread | None = None
+        self._threads: list[_DriverThread] = []
         """The current thread, and the abandoned ones that may still run."""
 
     async def reply(self) -> Any:
         """Return what the function returns, or raise what it raises."""
-        if self._current and self._current.is_stuck():
+        if self._current_thread and self._current_thread.is_stuck():
             await self.close()
-        if self._current is None:
-            self._callers = [each for each in self._callers if each.is_alive()]
-            if len(self._callers) >= MOST_THREADS:
+        if self._current_thread is None:
+            self._threads = [each for each in self._threads if each.is_alive()]
+            if len(self._threads) >= MOST_THREADS:
                 raise TimeoutError("timed out, and the driver's earlier calls have not ended")
-            self._current = _Caller(self._connect, self._ask)
-            self._callers.append(self._current)
-            self._current.start()
+            self._current_thread = _DriverThread(self._connect, self._ask)
+            self._threads.append(self._current_thread)
+            self._current_thread.start()
         reply: Future[Any] = Future()
-        self._current.requests.put(reply)
+        self._current_thread.pending_replies.put(reply)
         return await asyncio.wrap_future(reply)
 
     async def close(self) -> None:
         """Close the client as soon as its last call has ended."""
-        if self._current:
-            self._current.requests.put(None)
-            self._current = None
+        if self._current_thread:
+            self._current_thread.pending_replies.put(None)
+            self._current_thread = None
 
 
-class _Caller(threading.Thread):
+class _DriverThread(threading.Thread):
     """The thread of one client. It is a daemon, because a process must end even if a driver hangs."""
 
     def __init__(self, connect: Callable[[], Any], ask: Callable[[Any], Any]) -> None:
         super().__init__(daemon=True)
-        self.requests: queue.SimpleQueue[Future[Any] | None] = queue.SimpleQueue()
+        self.pending_replies: queue.SimpleQueue[Future[Any] | None] = queue.SimpleQueue()
         """A future for each query that is to be made, and None to end the thread."""
         self._connect = connect
         self._ask = ask
@@ -129,7 +129,7 @@ class _Caller(threading.Thread):
 
     def run(self) -> None:
         client = None
-        while reply := self.requests.get():
+        while reply := self.pending_replies.get():
             if not reply.set_running_or_notify_cancel():  # the caller has given up meanwhile
                 continue
             self._busy_since = time.monotonic()

@@ -32,6 +32,8 @@ class Target:
 
     A place (`chaosblink.places`) returns a subclass. That sets `kind`, `name`, `state` and `settings`, implements the
     first three methods, and overrides those of the others for which it has a better answer.
+
+    A method that returns a reason ("why ...") returns an empty text if there is no obstacle.
     """
 
     kind: str
@@ -64,6 +66,8 @@ class Target:
         """Return how clients reach each component, and with which account."""
         raise NotImplementedError
 
+    # What a run records and judges
+
     def components(self) -> list[str]:
         """Return the components that the platform has."""
         return list(dict.fromkeys(each.component for each in self.instances()))
@@ -95,6 +99,8 @@ class Target:
     def extras(self) -> Any:
         """Return the hooks (`clients.extras.Extras`) that add clients and evidence to each experiment, or None."""
 
+    # What the platform lacks or does not allow
+
     def lacks(self, component: str) -> list[str]:  # noqa: ARG002
         """Return a line for each of a component's servers that is missing or not ready."""
         return []
@@ -118,6 +124,8 @@ class Target:
     def why_restart_ends_partition(self) -> str:
         """Return why a server that restarts would leave its partition; empty if it stays cut off."""
         return ""
+
+    # Single servers
 
     def answering_peers(self, instance: Instance) -> list[str]:  # noqa: ARG002
         """Return the names of the peers that answer the instance; empty if the platform cannot tell."""
@@ -153,6 +161,8 @@ class Target:
     def shares_cores(self) -> bool:
         """Return whether any of its servers may run on the machine of this process."""
         return any(map(self.local_process_location, self.instances()))
+
+    # The lock, addresses and secrets
 
     @contextmanager
     def hold(self) -> Iterator[None]:

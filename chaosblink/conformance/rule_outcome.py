@@ -43,6 +43,7 @@ from chaosblink.recording.rule_results import (
 
 NO_SERVER_ANSWERS = "no server answers"
 Yielded = str | Finding | Present | Successor | Unexamined | NotUnderstood
+"""A text or a `Finding` is something wrong. `Present` must survive a fault, and `Successor` is the next leader."""
 
 
 class _UnknownSettings(NamedTuple):
@@ -65,15 +66,17 @@ def apply_rule(
     present = tuple(dict.fromkeys(item.what for item in yielded if isinstance(item, Present)))
     findings = [Finding(item) if isinstance(item, str) else item for item in yielded if isinstance(item, str | Finding)]
     findings += [Finding(f"{what} is gone") for what in present_before_fault if what not in present and not gaps]
-    unknown_settings = _sort_unknown_settings(
-        rule, [item for item in yielded if isinstance(item, NotUnderstood)], waivers
-    )
+    not_understood = [item for item in yielded if isinstance(item, NotUnderstood)]
+    unknown_settings = _sort_unknown_settings(rule, not_understood, waivers)
     if not (findings or gaps or unknown_settings.blocking or applies):
         return None
     if unknown_settings.blocking:
         why = f"BlinkChaos does not understand {'; '.join(unknown_settings.blocking.values())}"
         gaps.append(NotChecked(why, _how_to_waive(unknown_settings.blocking)))
+    # A rule with a `step` guards one step of the failover. A mere `Risk` breaks the rule, but not that step.
     stops_the_failover = bool(rule.step) and any(not isinstance(finding, Risk) for finding in findings)
+    # `Assumed` is a subclass of `Unexamined`, and is listed apart.
+    unexamined = dict.fromkeys(item.what for item in yielded if type(item) is Unexamined)
     return replace(
         _result_with_status(rule, findings, gaps),
         present=present,
@@ -83,10 +86,7 @@ def apply_rule(
         has_gaps=bool(gaps),
         leaders=tuple(leader.name for servers in shards for leader in servers.leaders if not servers.is_endpoint),
         successors=tuple(item for item in yielded if isinstance(item, Successor) and item.names),
-        unexamined=(
-            *dict.fromkeys(item.what for item in yielded if type(item) is Unexamined),
-            *unknown_settings.waived,
-        ),
+        unexamined=(*unexamined, *unknown_settings.waived),
         assumed=tuple(dict.fromkeys(item.what for item in yielded if isinstance(item, Assumed))),
         not_understood=tuple(unknown_settings.blocking.values()),
     )
@@ -152,9 +152,8 @@ def _result_with_status(rule: Rule, findings: list[Finding], gaps: list[Exceptio
     if errors := [gap for gap in gaps if not isinstance(gap, NotChecked)]:
         return plain_result(rule, UNKNOWN, _join_distinct(map(one_line, errors)))
     if refusals := [gap for gap in gaps if isinstance(gap, NotChecked)]:
-        return plain_result(
-            rule, NOT_CHECKED, _join_distinct(map(str, refusals)), _join_distinct(gap.grant for gap in refusals)
-        )
+        how_to_allow = _join_distinct(refusal.grant for refusal in refusals)
+        return plain_result(rule, NOT_CHECKED, _join_distinct(map(str, refusals)), fix=how_to_allow)
     return plain_result(rule, PASS)
 
 

@@ -18,15 +18,18 @@ from chaosblink.history import MACHINE_EVENT, STOLEN_CPU_EVENT, Event
 from chaosblink.observer.processes import CLOCK_TICK_S
 from chaosblink.system.limits import control_groups
 
-PRESSURE = (Path("/sys/fs/cgroup/cpu.pressure"), Path("/proc/pressure/cpu"))
+PRESSURE_FILES = (Path("/sys/fs/cgroup/cpu.pressure"), Path("/proc/pressure/cpu"))
 """Where the kernel reports how long tasks waited: in a container only its own, else all."""
-RECORDS = [{"id": number, "name": str(number), "values": [number, number * 1.5, None]} for number in range(300)]
+BENCHMARK_RECORDS = [
+    {"id": number, "name": str(number), "values": [number, number * 1.5, None]} for number in range(300)
+]
 """Written and read as JSON to measure the machine's speed: about 1 ms of work. Like a server's work, it takes up to 1.6
 times as long while another virtual machine uses the same physical core; compression, for example, hardly slows down."""
-STAT = Path("/proc/stat")
+PROC_STAT = Path("/proc/stat")
 STEAL_FIELD = 7
 """The field of /proc/stat with the time that a hypervisor has taken."""
-_IDLE, _IOWAIT = 3, 4
+_IDLE_FIELD = 3
+_IOWAIT_FIELD = 4
 
 
 class _Counters(NamedTuple):
@@ -46,7 +49,7 @@ def run_benchmark() -> Event:
     """
     began_ns = time.perf_counter_ns()
     cpu_before_ns = time.thread_time_ns()
-    json.loads(json.dumps(RECORDS))
+    json.loads(json.dumps(BENCHMARK_RECORDS))
     wall_ns = time.perf_counter_ns() - began_ns
     cpu_ns = time.thread_time_ns() - cpu_before_ns
     # Some sandboxes count CPU time only in steps of 10 ms, so it may be 0 or too high.
@@ -61,10 +64,10 @@ def measure_slowness(other_samples: Callable[[], list[Event]] = list) -> float:
     """
     from chaosblink.judgement.checkers.slowness import Slowness  # the checkers are slow to import
 
-    return Slowness(_samples(other_samples)).between(0, sys.maxsize)
+    return Slowness(_sample_for_two_seconds(other_samples)).between(0, sys.maxsize)
 
 
-def _samples(other_samples: Callable[[], list[Event]]) -> list[Event]:
+def _sample_for_two_seconds(other_samples: Callable[[], list[Event]]) -> list[Event]:
     """Return two seconds of samples. Each follows a pause, as the observer's do."""
     events = other_samples()
     for _ in range(21):
@@ -73,7 +76,7 @@ def _samples(other_samples: Callable[[], list[Event]]) -> list[Event]:
     return events
 
 
-def cpu_pressure_us(places: tuple[Path, ...] = PRESSURE) -> int | None:
+def cpu_pressure_us(places: tuple[Path, ...] = PRESSURE_FILES) -> int | None:
     """Return for how long at least one task has waited for a CPU; None without pressure stall information."""
     for place in places:
         with suppress(OSError, ValueError):  # the file exists but is unreadable if the kernel was started without it
@@ -96,19 +99,20 @@ class IdleSampler:
         before = self._before
         now = self._before = self._counters()
         throttled_periods = now.throttled_periods - before.throttled_periods
-        if 2 * throttled_periods > now.all_periods - before.all_periods:
+        periods = now.all_periods - before.all_periods
+        if 2 * throttled_periods > periods:
             return 0.0
         ticks = now.all_ticks - before.all_ticks
         return round((now.idle_ticks - before.idle_ticks) / ticks, 2) if ticks else 1.0
 
     def _counters(self) -> _Counters:
-        cores = [line.split() for line in STAT.read_text().splitlines()[1:] if line.startswith("cpu")]
+        cores = [line.split() for line in PROC_STAT.read_text().splitlines()[1:] if line.startswith("cpu")]
         if len(cores) > len(self._cores):  # otherwise keep all: a container may list only its own, with other numbers
             cores = [row for row in cores if row[0] in self._cores]
         ticks_by_field = [sum(int(row[1 + field]) for row in cores) for field in range(STEAL_FIELD + 1)]
         groups = [dict(line.split() for line in file.read_text().splitlines()) for file in self._cgroup_stats]
         return _Counters(
-            idle_ticks=ticks_by_field[_IDLE] + ticks_by_field[_IOWAIT],
+            idle_ticks=ticks_by_field[_IDLE_FIELD] + ticks_by_field[_IOWAIT_FIELD],
             all_ticks=sum(ticks_by_field),
             throttled_periods=max((int(group.get("nr_throttled", 0)) for group in groups), default=0),
             all_periods=max((int(group.get("nr_periods", 0)) for group in groups), default=0),
@@ -123,6 +127,7 @@ class StealSampler:
 
     def __init__(self) -> None:
         self._before: tuple[int, float] | None = None
+        """The time of the last sample in ns, and the stolen seconds until then."""
 
     def sample(self) -> list[Event]:
         """Return one `stolen` event, none the first time."""
@@ -141,7 +146,7 @@ def cpu_usage(used_s: float, within_ns: int) -> dict[str, float]:
     return {"percent": round(max(0.0, used_s) / (within_ns / 1e9) * 100, 1), "cores": os.cpu_count() or 1}
 
 
-def cpu_seconds_since_boot(*counted: int) -> float:
+def cpu_seconds_since_boot(*field_numbers: int) -> float:
     """Return the CPU seconds of all processors since boot, in these fields of /proc/stat's first line."""
-    fields = STAT.read_text().partition("\n")[0].split()[1:]
-    return sum(int(fields[number]) for number in counted) * CLOCK_TICK_S
+    fields = PROC_STAT.read_text().partition("\n")[0].split()[1:]
+    return sum(int(fields[number]) for number in field_numbers) * CLOCK_TICK_S

@@ -31,7 +31,7 @@ class Machine:
         self.seconds = 7.0
         self._stat = folder / "stat"
         clock = SimpleNamespace(monotonic_ns=lambda: int(self.seconds * 1e9))
-        monkeypatch.setattr("chaosblink.observer.machine.STAT", self._stat)
+        monkeypatch.setattr("chaosblink.observer.machine.PROC_STAT", self._stat)
         monkeypatch.setattr("chaosblink.observer.machine.time", clock)
         monkeypatch.setattr(samplers, "time", clock)
         self.sampler = samplers.OthersSampler(RUN)

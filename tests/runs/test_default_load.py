@@ -102,7 +102,7 @@ def test_a_stated_pace_gets_the_usual_load_on_any_machine(machine):
 def test_one_quick_moment_does_not_make_slow_cores_look_fast(monkeypatch):
     samples = [Event(at, MACHINE_EVENT, {"work_us": 2700 if at else 900}) for at in range(9)]
     monkeypatch.setattr(default_load.specs, "observer_spec", lambda *_: SimpleNamespace(processes={}))
-    monkeypatch.setattr(default_load.machine, "_samples", lambda _: samples)
+    monkeypatch.setattr(default_load.machine, "_sample_for_two_seconds", lambda _: samples)
     assert default_load.measure_slowness(Unreachable()) == 3
 
 

@@ -41,7 +41,7 @@ class LoginRoute(Route):
         return tls.context_trusting(self.ca_file, curve=tls.CHEAP_CURVE)
 
     @classmethod
-    def described(cls, spec: Spec) -> Self | None:
+    def from_services(cls, spec: Spec) -> Self | None:
         service = spec.services.get("identity")
         if not service or not service.value("seeded_users"):
             return None
@@ -73,7 +73,7 @@ class OpenIdRoute(Route):
     account_file: str
 
     @classmethod
-    def described(cls, spec: Spec) -> Self | None:
+    def from_services(cls, spec: Spec) -> Self | None:
         service = spec.services.get("identity")
         if not service or not service.value("issuer"):
             return None

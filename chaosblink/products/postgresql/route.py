@@ -65,7 +65,7 @@ class PostgresqlRoute(Route):
         return libpq.connect(**self.options(destination.address, destination.port))
 
     @classmethod
-    def described(cls, spec: Spec) -> Self | None:
+    def from_services(cls, spec: Spec) -> Self | None:
         """Return the route from the platform's description; None if that has no PostgreSQL."""
         if not (service := spec.services.get(cls.name)):
             return None

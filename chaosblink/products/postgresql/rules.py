@@ -327,7 +327,9 @@ def _begins_tls(sock: socket.socket) -> bool:
 
 def _read_certificate(servers: Postgresql, server: Instance) -> ServerCertificate | None:
     """Return the certificate only if clients verify it; without a CA, they accept an expired one."""
-    return fetch_certificate(server, servers.service.ca_file, begin=_begins_tls) if servers.service.ca_file else None
+    return (
+        fetch_certificate(server, servers.service.ca_file, start_tls=_begins_tls) if servers.service.ca_file else None
+    )
 
 
 _certificate = certificate_rule("postgresql", _KILL, _read_certificate, f"run {RELOAD_COMMAND}")

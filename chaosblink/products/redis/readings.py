@@ -252,4 +252,6 @@ def read_certificate(_servers: Server, server: Instance) -> certificate_rule.Ser
     """Return the certificate of a server or Sentinel; None without TLS."""
     if not (tls := tls_options()):
         return None
-    return certificate_rule.fetch_certificate(server, tls["ssl_ca_certs"], own=tls.get("ssl_certfile", ""))
+    return certificate_rule.fetch_certificate(
+        server, tls["ssl_ca_certs"], client_certificate=tls.get("ssl_certfile", "")
+    )

@@ -38,7 +38,7 @@ class RedisRoute(Route):
         return bool(self.edge_address and self.master and not self.managed)
 
     @classmethod
-    def described(cls, spec: Spec) -> Self | None:
+    def from_services(cls, spec: Spec) -> Self | None:
         """Return the route from the platform's description; None if that has no Redis."""
         if not (service := spec.services.get(cls.name)):
             return None

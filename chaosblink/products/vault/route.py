@@ -49,7 +49,7 @@ class VaultRoute(Route):
         return {"role_id": read_secret_file(self.role_id_file), "secret_id": read_secret_file(self.secret_id_file)}
 
     @classmethod
-    def described(cls, spec: Spec) -> Self | None:
+    def from_services(cls, spec: Spec) -> Self | None:
         """Return the route from the platform's description; None if that has no Vault."""
         if not (service := spec.services.get(cls.name)):
             return None

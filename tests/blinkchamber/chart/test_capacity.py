@@ -223,5 +223,5 @@ def test_on_macos_the_engines_virtual_machine_counts(monkeypatch):
 @pytest.mark.parametrize(("slowness", "kept"), [(2, list(OPTIONAL_PARTS)), (3, [])])
 def test_only_a_slow_machine_loses_its_optional_parts(monkeypatch, slowness, kept):
     samples = [Event(at, MACHINE_EVENT, {"work_us": slowness * REFERENCE_US}) for at in range(9)]
-    monkeypatch.setattr("chaosblink.observer.machine._samples", lambda _: samples)
+    monkeypatch.setattr("chaosblink.observer.machine._sample_for_two_seconds", lambda _: samples)
     assert parts("local", machine_resources.scaled_to_speed(MachineResources(2, 8)).cores, 8) == kept

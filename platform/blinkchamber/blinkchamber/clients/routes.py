@@ -32,7 +32,7 @@ class MailRoute(Route):
     user_domain: str = "blinkchamber.test"
 
     @classmethod
-    def described(cls, spec: Spec) -> Self | None:
+    def from_services(cls, spec: Spec) -> Self | None:
         """Return the route from a client process's configuration; None if the platform has no mail."""
         service = spec.services.get("mail")
         return cls(service.address, service.ca_file, service.files["password"]) if service else None
