@@ -49,20 +49,20 @@ def component_entry(target: Target, component: str) -> Entry:
     if "hand_over" in settings and not in_cluster(target):  # only a cluster's agents send a signal
         leader = "redis@1" if component == "redis" else component
         settings["hand_over"] = shlex.join(["chaosblink", "switchover", "--name", target.name, leader])
-    keys = list(entry_format.settings)
-    if entry_format.has_data:
-        keys += ["hand_over", *SERVICE_GUARANTEES]
-    files = {name: Path(file) for name, file in service.files.items() if name in _account_keys(component)}
-    location = (
-        _location_of_pods(target, component, files)
-        if in_cluster(target)
-        else _location_of_processes(target, component, files)
-    )
+    allowed_keys = list(entry_format.settings)
+    if entry_format.has_data:  # a store, which also says what the test clients may do to its data
+        allowed_keys += ["hand_over", *SERVICE_GUARANTEES]
+    account_files = {name: Path(file) for name, file in service.files.items() if name in _account_keys(component)}
+    if in_cluster(target):
+        location = _location_of_pods(target, component, account_files)
+    else:
+        location = _location_of_processes(target, component, account_files)
     if entry_format.has_service and not in_cluster(target):
-        location["service"] = authority(service.address.partition(",")[0], service.port)
+        first_edge = service.address.partition(",")[0]
+        location["service"] = authority(first_edge, service.port)  # HOST:PORT
     if component == "postgresql" and "backup" in target.components():
         location["unlisted"] = 1  # the backup server's standby is never promoted
-    return location | {key: settings[key] for key in keys if key in settings}
+    return location | {key: settings[key] for key in allowed_keys if key in settings}
 
 
 def _location_of_processes(target: Target, component: str, files: dict[str, Path]) -> Entry:

@@ -91,7 +91,7 @@ def _ids_by_mistake(contents: QueueContents) -> dict[str, list[str]]:
 
 @checks(EVENT_READS, wrong_data="events twice")
 def events_once(recorded: Round, bound: float) -> Finding:
-    """Check that at most `bound` events were delivered more than once, over all lists."""
+    """Check that at most `bound` events were delivered more than once, over all queues."""
     queues, why_unknown = read_queues(recorded)
     if why_unknown:
         return unknown(why_unknown)
@@ -108,7 +108,7 @@ def events_once(recorded: Round, bound: float) -> Finding:
 
 @checks(EVENT_READS, wrong_data="events out of order")
 def events_in_order(recorded: Round, bound: float) -> Finding:
-    """Check that at most `bound` events were delivered after one that was written later in the same list.
+    """Check that at most `bound` events were delivered after one that was written later in the same queue.
 
     Only the first delivery of an event counts: another checker counts the others.
     """
@@ -147,8 +147,8 @@ UNDELIVERED_REASON_PREFIX = "delivery:"
 def events_arrive(recorded: Round, bound: float | None) -> Finding:
     """Check that every event arrived within `bound` ms; without a bound, within what the live settings allow.
 
-    For an event in flight at the fault, the time counts from the fault on: the formula is about the cost of a fault,
-    and an experiment may have held the event back before.
+    For an event in flight at the fault, the time counts from the fault on: the bound is about the cost of a fault, and
+    an experiment may have held the event back before.
     """
     allowed_ms = configured_outage_ms(recorded) if bound is None else bound
     if allowed_ms is None:
@@ -169,9 +169,8 @@ def events_arrive(recorded: Round, bound: float | None) -> Finding:
         return unknown(
             f"{len(uncertain)} events may not have been triggered: {join_names([op.reason for op in uncertain])}"
         )
-    if too_few_operations := why_too_few_operations(
-        recorded, EVENT_CLIENT, _first_arrival_after_fault(arrived, recorded.fault_at)
-    ):
+    recovered_at = _first_arrival_after_fault(arrived, recorded.fault_at)
+    if too_few_operations := why_too_few_operations(recorded, EVENT_CLIENT, recovered_at):
         return unknown(too_few_operations)
     median_ms = sorted(_delay_ms(op, recorded.fault_at) for op in arrived)[len(arrived) // 2]
     return Finding(

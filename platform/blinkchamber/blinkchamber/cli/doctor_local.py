@@ -163,31 +163,39 @@ def _privilege_checks() -> list[Check]:
 
 
 def _program_checks() -> list[Check]:
-    checks = []
-    for name, package in debian_packages.PACKAGE_BY_PROGRAM.items():
-        program_path = doctor_check.find_program(name)
-        found = version_line(program_path, VERSION_FLAGS.get(name, "--version")) if program_path else "not installed"
-        purpose = PARTITIONS if name in debian_packages.NAMESPACE_PROGRAMS else LOCAL
-        remedy = f"package {package}: {debian_packages.how_to_install()}"
-        checks.append(Check(name, ok=bool(program_path), found=found, needed_for=(purpose,), remedy=remedy))
-    postgresql_bin = pg_bin()
-    found = ", ".join(
-        version_line(f"{postgresql_bin}/{program}", "--version") for program in ("postgres", "repmgr") if postgresql_bin
-    )
+    """Check for the servers' programs, and show their versions."""
+    checks = [_program_check(name, package) for name, package in debian_packages.PACKAGE_BY_PROGRAM.items()]
+    return [*checks, _postgresql_check(), _optional_packages_check(), _openbao_check()]
+
+
+def _program_check(name: str, package: str) -> Check:
+    program_path = doctor_check.find_program(name)
+    found = version_line(program_path, VERSION_FLAGS.get(name, "--version")) if program_path else "not installed"
+    purpose = PARTITIONS if name in debian_packages.NAMESPACE_PROGRAMS else LOCAL
+    remedy = f"package {package}: {debian_packages.how_to_install()}"
+    return Check(name, ok=bool(program_path), found=found, needed_for=(purpose,), remedy=remedy)
+
+
+def _postgresql_check() -> Check:
+    folder = pg_bin()
+    programs = ("postgres", "repmgr") if folder else ()
+    found = ", ".join(version_line(f"{folder}/{program}", "--version") for program in programs)
     remedy = debian_packages.how_to_install()
-    checks.append(
-        Check("PostgreSQL with repmgr", ok=bool(postgresql_bin), found=found, needed_for=(LOCAL,), remedy=remedy)
-    )
+    return Check("PostgreSQL with repmgr", ok=bool(folder), found=found, needed_for=(LOCAL,), remedy=remedy)
+
+
+def _optional_packages_check() -> Check:
     missing = " ".join(debian_packages.missing_packages(namespaces=False))
-    checks.append(Check("packages of all parts", ok=not missing, found=f"missing: {missing or 'none'}", remedy=remedy))
+    remedy = debian_packages.how_to_install()
+    return Check("packages of all parts", ok=not missing, found=f"missing: {missing or 'none'}", remedy=remedy)
+
+
+def _openbao_check() -> Check:
     try:
-        openbao_version = version_line(str(preflight.openbao_path()), "version")
-        return [
-            *checks,
-            Check("OpenBao", ok=bool(openbao_version), found=openbao_version or "it does not run", needed_for=(LOCAL,)),
-        ]
+        version = version_line(str(preflight.openbao_path()), "version")
     except PlatformError as error:
-        return [*checks, Check("OpenBao", ok=False, found=str(error), needed_for=(LOCAL,))]
+        return Check("OpenBao", ok=False, found=str(error), needed_for=(LOCAL,))
+    return Check("OpenBao", ok=bool(version), found=version or "it does not run", needed_for=(LOCAL,))
 
 
 def _vault_checks() -> list[Check]:

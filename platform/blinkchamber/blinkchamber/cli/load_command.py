@@ -65,7 +65,6 @@ def load(
         return
     step_options = ("--step-s", str(step_s)) if step_s else ()
     locust_options = ("--mix", mix, *step_options, *options)
-    # This returns only for a local platform.
     delegate_to_cluster_and_exit(name, "load", *(["--find-knee"] if find_knee else []), *locust_options)
     target = open_target(name)
     if find_knee:
@@ -91,7 +90,7 @@ def _find_knee(target: Target, step_s: float, mix: str) -> None:
     from chaosblink.runs import run_folder
 
     run_folder.check_can_write_runs()
-    with exclusive_use(target):  # keeps other runs away
+    with exclusive_use(target):
         folder = run_folder.reserve_folder("load")
         file = measure.find_knee(target, folder, measure.KneeSearch(step_s, mix=mix), progress_printer())
     click.echo(f"{measure.summarise_knee_file(file)}\n{file}\nreport: {load_page.render(folder)}")

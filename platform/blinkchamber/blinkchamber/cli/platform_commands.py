@@ -172,7 +172,7 @@ def restore_drill(name: str) -> None:
 
     target = open_target(name)
     all_right = True
-    with exclusive_use(target):  # keeps other runs away
+    with exclusive_use(target):
         for result in drill(target):
             all_right &= result.is_correct
             written = result.earlier_restored + result.earlier_missing

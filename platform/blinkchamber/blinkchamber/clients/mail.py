@@ -1,15 +1,13 @@
-"""The test clients that send and read mail during a round, and the final read of the mailboxes.
+"""The test clients that send and read mail during a round, which is one injection of a fault.
 
-Clients connect to a front, which is nginx before Postfix, Dovecot and the webmail. Each mail carries its id and a
-checksum in a header, so the final read can tell lost, duplicated and changed mails.
-
-The engine calls `operate` for each operation (an `Attempt`), and `verdict` if that fails or passes its deadline.
+They connect to a front, which is nginx before Postfix, Dovecot and the webmail. `spec` is the configuration of the
+round's clients, and `path` names one of them. The engine calls `operate` for each operation (an `Attempt`), and
+`verdict` if that fails or passes its deadline.
 """
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import http.client
 import imaplib
 import itertools
@@ -18,31 +16,21 @@ import ssl
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path as File
 from typing import Any
 
-from blinkchamber.clients.mail_format import ID_HEADER, compose_mail, id_checked_against_digest, id_in_header
+from blinkchamber.clients.mail_format import compose_mail
+from blinkchamber.clients.mailboxes import SEND_OP, Mailboxes, mail_addresses
 from blinkchamber.clients.routes import MailRoute
 from blinkchamber.components.mail import HOST
 from chaosblink.clients.connections import Attempt, Path, Refused, rotate_addresses
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec, read_secret_file
-from chaosblink.clients.stores.store import Reader
 from chaosblink.components import tls
-from chaosblink.history import Outcome, read_operations
-from chaosblink.instances import Instance
-from chaosblink.recording.files import HISTORY
+from chaosblink.history import Outcome
 from chaosblink.system.own_process import raise_priority
-from chaosblink.waiting import Timeout, until
 
-USER_COUNT = 8
-"""The number of users who exchange mail in a run; a final read logs in to each of their mailboxes."""
 MAX_IN_FLIGHT = 64
 """The limit on operations in flight, which is more than become due within one deadline."""
-SEND_OP = "send"
-"""The history's name for sending a mail."""
-READ_WITHIN_S = 20.0
-"""Seconds for one IMAP command of the final read."""
 CLIENT_HOST_NAME = "client.test"
 """The client's host name; without it, smtplib would query DNS."""
 
@@ -95,7 +83,8 @@ class MailPath(Path):
         """Call a failure before DATA certain and a later one unknown, and keep the thread from sending afterwards."""
         with self._data_lock:
             attempt.abort = attempt.abort or _mark_abandoned
-            return ("unknown" if attempt.sent else "fail"), f"{attempt.step or 'connect'}:{failure_reason(error)}"
+            outcome: Outcome = "unknown" if attempt.sent else "fail"
+            return outcome, f"{attempt.step or 'connect'}:{failure_reason(error)}"
 
     def _send_mail(self, attempt: Attempt, fronts: list[str]) -> None:
         sender = next(self._users)
@@ -145,12 +134,16 @@ class MailPath(Path):
 
 
 def _mark_abandoned() -> None:
-    """Do nothing. As `attempt.abort`, this only tells the thread that its operation was abandoned."""
+    """Do nothing. The engine calls `attempt.abort` to cancel an operation, but a thread cannot be cancelled.
+
+    So `verdict` only sets it, and the thread stops by itself when it sees that at its next step.
+    """
 
 
 def _begin_step(attempt: Attempt, step: str) -> None:
     """Begin the next step, unless the operation was abandoned and would only add load."""
-    if attempt.abort:
+    is_abandoned = attempt.abort is not None
+    if is_abandoned:
         raise Refused("given-up")
     attempt.step = step
 
@@ -172,11 +165,6 @@ def _try_each_front(fronts: list[str], connect: Callable[[str], Any]) -> Any:
     return connect(fronts[-1])
 
 
-def mail_addresses(route: MailRoute) -> list[str]:
-    """Return the addresses between which mails are sent."""
-    return [f"user-{number}@{route.user_domain}" for number in range(USER_COUNT)]
-
-
 def failure_reason(error: BaseException) -> str:
     """Return a short name: the server's code, or what happened to the connection."""
     if isinstance(error, smtplib.SMTPResponseException):
@@ -188,46 +176,6 @@ def failure_reason(error: BaseException) -> str:
     if isinstance(error, smtplib.SMTPServerDisconnected | imaplib.IMAP4.abort | ConnectionError | ssl.SSLError):
         return "connection-lost"
     return type(error).__name__
-
-
-class Mailboxes(Reader):
-    """Reads a run's delivered mails directly from Dovecot, as the webmail does."""
-
-    def __init__(self, spec: Spec, _store: str) -> None:
-        self._spec, self._route = spec, MailRoute.of(spec)
-
-    def ids(self, instance: Instance) -> list[str]:
-        """Return the delivered ids once every acknowledged mail has arrived exactly once, or at the deadline.
-
-        Mails wait in Postfix's queue while Dovecot is down, and Dovecot removes duplicates every five seconds.
-        """
-        history = read_operations(File(self._spec.folder, HISTORY))
-        acknowledged = {each.id for each in history if each.op == SEND_OP and each.outcome == "ok"}
-
-        def arrived() -> bool:
-            delivered = [
-                id_in_header(header) for header in self._fetch(instance, f"BODY.PEEK[HEADER.FIELDS ({ID_HEADER})]")
-            ]
-            return acknowledged <= set(delivered) and len(delivered) == len(set(delivered))
-
-        with contextlib.suppress(Timeout):  # a checker names what is missing or duplicated
-            until(arrived, self._spec.final_read_deadline_s, "every mail has arrived once", every=1)
-        return [id_checked_against_digest(mail) for mail in self._fetch(instance, "BODY.PEEK[]")]
-
-    def _fetch(self, instance: Instance, part: str) -> list[bytes]:
-        """Return one IMAP data item, such as the body, of each of this run's mails in all mailboxes."""
-        parts = []
-        password = read_secret_file(self._route.password_file)
-        for person in mail_addresses(self._route):
-            with imaplib.IMAP4(instance.address, instance.port, timeout=READ_WITHIN_S) as client:
-                client.login(person, password)
-                client.select(readonly=True)
-                _, matches = client.search(None, "HEADER", ID_HEADER, f'"{self._spec.run} "')
-                numbers = matches[0].split()
-                answer = client.fetch(b",".join(numbers).decode(), f"({part})")[1] if numbers else []
-                # imaplib returns a pair (envelope, data) for each mail, with other lines between them.
-                parts += [each[1] for each in answer if isinstance(each, tuple)]
-        return parts
 
 
 class Mail(PathKind):

@@ -26,7 +26,7 @@ def run_to_end(command: Sequence[str], variables: Mapping[str, str]) -> int:
         return child.wait()
     except BaseException:
         if child:
-            with interrupts_ignored():  # ignores a second Ctrl-C
+            with interrupts_ignored():
                 _end_with_descendants(child.pid)
                 child.wait()
         raise

@@ -60,7 +60,7 @@ def before_experiment_control(context: Experiment, victim: str, fault: str = "ki
             return
         target = open_target()
         component = components.for_target(target, victim.partition("/")[0])
-        with exclusive_use(target), outside_the_round():  # `holding` keeps other runs away
+        with exclusive_use(target), outside_the_round():
             inject(target, fault, victim)
             rollback(target)
         until(lambda: component.redundant().ok and on_a_worker(victim), MOVED_S, f"{victim} is on a worker", every=1.0)

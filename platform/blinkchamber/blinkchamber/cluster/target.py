@@ -89,9 +89,8 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
             # The test clients inherit these variables. They reach pods by addresses, which are in no certificate, and
             # they use TLS towards the databases only if they are given a CA.
             os.environ[BY_ADDRESS_VARIABLE] = "yes"
-            os.environ[TRUSTED_CA_VARIABLE] = (
-                str(self.ca_file) if self.settings.get("tls", {}).get("everywhere") else ""
-            )
+            has_tls_everywhere = self.settings.get("tls", {}).get("everywhere")
+            os.environ[TRUSTED_CA_VARIABLE] = str(self.ca_file) if has_tls_everywhere else ""
 
     def facts(self) -> dict[str, Any]:
         """Return what a run stores about the platform, with the version of Kubernetes before those of the servers."""

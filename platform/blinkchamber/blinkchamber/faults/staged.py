@@ -36,7 +36,10 @@ from chaosblink.recording import traits
 
 
 def inject_at_logged_stage(target: LocalTarget, staging: StagedPlan, old_leader: Instance, ttl: float) -> Effect:
-    """Break the leader `old_leader`, react at the stage and record that; return the first fault's effect."""
+    """Break the leader, react at the stage and record that; return the first fault's effect.
+
+    Everything slow is prepared before the stage comes. Each fault is undone after `ttl` seconds at the latest.
+    """
     with (
         _journal_second_fault(target, staging, old_leader, ttl) as journal_entries,
         FailoverLogs(target, old_leader) as failover,
@@ -49,16 +52,17 @@ def inject_at_logged_stage(target: LocalTarget, staging: StagedPlan, old_leader:
             else:
                 sighting = failover.until(staging.stage, STAGE_TIMEOUT_S)
             due_at = wait_until_due(sighting, staging)
-            if end_first_fault:
+            if end_first_fault is not None:
                 end_first_fault()
                 reacted_at = time.monotonic_ns()
                 victim = old_leader
             else:
                 victim = second_victim(target, staging.whom, old_leader, failover.seen)
                 second_fault = inject_planned(target, journal_entries[victim.name], arm=_guardian_is_armed_already)
+                # When its signal was sent, if it has one; otherwise when it took effect.
                 reacted_at = second_fault.proof.get("signalled", second_fault.t0)
     record_stage(staging, sighting, victim, due_at, reacted_at)
-    if end_first_fault:  # the slow rest of the undo, and its entry in the journal
+    if end_first_fault is not None:  # the slow rest of the undo, and its entry in the journal
         driver.undo(target, journal.entry_path(target, first_fault.id))
     return first_fault
 

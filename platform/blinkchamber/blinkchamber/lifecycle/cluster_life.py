@@ -41,6 +41,8 @@ from chaosblink.system.state import state_root
 Progress = Callable[[str], None]
 REDUNDANT_WITHIN_S = 240
 KIND = "kind"
+NO_NODE_DRIVER = ""
+"""The node driver's address for a Job that has none."""
 
 
 def selected_cluster(name: str) -> PlatformCluster | None:
@@ -51,7 +53,10 @@ def selected_cluster(name: str) -> PlatformCluster | None:
 
 @dataclass(frozen=True, slots=True)
 class PlatformCluster:
-    """The cluster of the platform `name`. `target` is the value of --target: `target` or `kubernetes`."""
+    """The cluster of the platform `name`. `target` is the value of --target, and says whether it is one of kind.
+
+    It holds no connection or other state, so its methods may be called in any order.
+    """
 
     name: str
     target: str
@@ -61,9 +66,14 @@ class PlatformCluster:
         """The folder with this machine's files about a kind cluster."""
         return cluster_state_folder(f"kind-{self.name}")
 
+    @property
+    def is_kind(self) -> bool:
+        """Whether it is a cluster of the tool kind on this machine, which we may create and remove."""
+        return self.target == KIND
+
     def up(self, overrides: tuple[str, ...], progress: Progress) -> None:
         """Create a kind cluster with images, release and agents; return when every component is redundant."""
-        if self.target != KIND:
+        if not self.is_kind:
             raise PlatformError(
                 "only kind clusters are made here; on your own cluster: "
                 f"{SCRIPTS}/deploy-umbrella.sh install --context NAME, then chaosblink allow --context NAME"
@@ -102,7 +112,7 @@ class PlatformCluster:
 
     def down(self) -> None:
         """Remove the kind cluster, and this machine's files about it; PlatformError if another program made it."""
-        if self.target != KIND:
+        if not self.is_kind:
             raise PlatformError(
                 "only kind clusters are removed here; on your own cluster: "
                 f"chaosblink disallow --context NAME, then {SCRIPTS}/deploy-umbrella.sh uninstall --context NAME"
@@ -113,9 +123,9 @@ class PlatformCluster:
             shutil.rmtree(folder, ignore_errors=True)
 
     def remove_if_unreachable(self, progress: Progress) -> None:
-        """Remove our kind cluster if its API does not answer. A job removes only what an earlier job has left."""
+        """Remove our kind cluster if its API does not answer. A CI job removes only one of a CI job."""
         is_ci_job_on_users_cluster = creator.current() and not creator.recorded_in(self.state)
-        if self.target != KIND or is_ci_job_on_users_cluster:
+        if not self.is_kind or is_ci_job_on_users_cluster:
             return
         self._refuse_foreign_cluster()
         try:
@@ -134,11 +144,11 @@ class PlatformCluster:
             for line in undo_leftover_node_faults(selected_context(self.name)):
                 click.echo(line)
         api = self._connect_if_chaos_allowed()
-        driver = running_node_driver(api.cluster, click.echo) if rolls_back else nullcontext("")
+        driver = running_node_driver(api.cluster, click.echo) if rolls_back else nullcontext(NO_NODE_DRIVER)
         with driver as node_driver_address:
-            return ReleaseJob(
-                api, arguments, cluster_selection_options(self.name), node_driver_address=node_driver_address
-            ).run_and_remove(click.echo)
+            options = cluster_selection_options(self.name)
+            job = ReleaseJob(api, arguments, options, node_driver_address=node_driver_address)
+            return job.run_and_remove(click.echo)
 
     def run(
         self, command: list[str], overrides: tuple[str, ...], keep: bool, progress: Progress
@@ -148,16 +158,16 @@ class PlatformCluster:
         `command` is `run` or `conformance` and its options. Returns its exit code, and the folder if there is one:
         an incomplete one of a dead Job is downloaded and judged too.
         """
-        is_new = self.target == KIND and not self._exists()
+        is_new = self.is_kind and not self._exists()
         if is_new:
             self.up(overrides, progress)
         elif overrides:
-            if self.target == KIND:
+            if self.is_kind:
                 self._refuse_foreign_cluster()
             raise PlatformError("--set needs a new platform, but this one is up: `chaosblink down` first")
         try:
             api = self._connect_if_chaos_allowed()
-            driver = running_node_driver(api.cluster, progress) if command[0] == "run" else nullcontext("")
+            driver = running_node_driver(api.cluster, progress) if command[0] == "run" else nullcontext(NO_NODE_DRIVER)
             with driver as node_driver_address:
                 return self._run_as_job(api, command, progress, node_driver_address)
         finally:
@@ -181,7 +191,7 @@ class PlatformCluster:
     def _run_as_job(
         self, api: Api, command: list[str], progress: Progress, node_driver_address: str
     ) -> tuple[int, list[Path]]:
-        """Run the command as a Job, with pods for its load if it needs them. The address is empty without a driver."""
+        """Run the command as a Job, with pods for its load if it needs them. Then download its folder."""
         from blinkchamber.load import run_workers
 
         suffix = "" if command[0] == "run" else f"-{command[0]}"
@@ -192,7 +202,7 @@ class PlatformCluster:
             api, command, options, folder=folder, node_driver_address=node_driver_address, worker_count=workers
         )
         with run_workers.worker_pods_beside(api, job, workers, options):
-            return follow(api, job, folder, progress)
+            return follow(api, job, folder, progress)  # shows its output until it ends
 
     def _connect_if_chaos_allowed(self) -> Api:
         """Return the cluster's API; PlatformError unless the platform is there and allows chaos."""
@@ -215,7 +225,7 @@ class PlatformCluster:
         try:
             connect(self.name).uid()
         except ApiUnavailable as error:
-            if self.target != KIND or isinstance(error, RetryLater):
+            if not self.is_kind or isinstance(error, RetryLater):
                 raise
             raise ApiUnavailable(f"{error}; `chaosblink down --target kind` removes what is left of it") from None
         except PlatformError:

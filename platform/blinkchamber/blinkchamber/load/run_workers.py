@@ -60,7 +60,7 @@ def worker_pods_beside(api: Api, run: Job, count: int, options: str) -> Iterator
             on_error.pop_all()
         yield
     finally:
-        with interrupts_ignored():  # ignores a second Ctrl-C
+        with interrupts_ignored():
             pods.close()
 
 

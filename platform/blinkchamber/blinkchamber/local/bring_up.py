@@ -71,7 +71,7 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
             if start:
                 start_servers(LocalTarget(name), progress)
         except BaseException as error:
-            with interrupts_ignored():  # ignores a second Ctrl-C
+            with interrupts_ignored():
                 keep_logs(state, error, progress)
                 remove_platform(layout, state)
             raise

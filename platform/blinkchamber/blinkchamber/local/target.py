@@ -33,7 +33,10 @@ STOPS_WITHIN_S = 30.0
 
 
 class LocalTarget(ChartTarget):
-    """Supervised processes on this machine; see `chaosblink.platforms.Target` for the methods."""
+    """Supervised processes on this machine. The engine calls these methods to observe and to break them.
+
+    `state` is the platform's folder, and `settings` are the values of its Helm chart.
+    """
 
     kind = "local"
 
@@ -86,6 +89,7 @@ class LocalTarget(ChartTarget):
         self.supervisor.start(instance.name)
 
     def removed(self, instance: Instance) -> bool:
+        """Return whether an instance no longer belongs to the platform, as opposed to being down."""
         return instance not in self.instances()
 
     def empty(self, instance: Instance) -> int:

@@ -36,7 +36,7 @@ def main() -> int:
     context = sys.argv[1]
     try:
         nodes = open_nodes(kind_cluster_name(context))
-        # `driver_lock`: one driver for each cluster.
+
         with (
             driver_lock(nodes.name),
             tempfile.TemporaryDirectory() as tls,

@@ -107,7 +107,7 @@ def new_cluster(prefix: str, nodes: int, images: Images, keep: bool, progress: P
             _add_suite(cluster, images)
             yield cluster
         finally:
-            with interrupts_ignored():  # ignores a second Ctrl-C
+            with interrupts_ignored():
                 _remove_or_keep(cluster, keep, progress)
 
 

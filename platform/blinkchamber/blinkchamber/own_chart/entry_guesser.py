@@ -30,23 +30,25 @@ class EntryGuesser:
 
     def guess(self, corrections: Json) -> tuple[Json, dict[str, str]]:
         """Return the guessed entries with the corrections, and the reason for each one that cannot be tested."""
-        corrected = {product: entry or {} for product, entry in corrections.items() if product not in NON_SERVER_KEYS}
-        guesses, left_out = self._guess_entries(corrected)
+        user_entries = {
+            product: entry or {} for product, entry in corrections.items() if product not in NON_SERVER_KEYS
+        }
+        guesses, left_out = self._guess_entries(user_entries)
         for product, guess in guesses.items():
-            if "secret" in corrected.get(product, {}):
+            if "secret" in user_entries.get(product, {}):
                 guess.pop("keys", None)  # they are those of the Secret that we had guessed
         content = with_corrections(guesses, corrections)
-        for product in corrected:
+        for product in user_entries:
             if product in content:  # the user may have written an entry for which we had no guess
-                defaults = {"namespace": self._namespace} | (
-                    {"secret": vault.ACCOUNT_SECRET} if product == "vault" else {}
-                )
+                defaults = {"namespace": self._namespace}
+                if product == "vault":
+                    defaults["secret"] = vault.ACCOUNT_SECRET
                 content[product] = defaults | content[product]
         return content, left_out
 
-    def _guess_entries(self, corrected: Json) -> tuple[Json, dict[str, str]]:
+    def _guess_entries(self, user_entries: Json) -> tuple[Json, dict[str, str]]:
         """Return an entry for each product that was found, and the reason for each one that cannot be tested."""
-        discovered = self._discover(corrected)
+        discovered = self._discover(user_entries)
         guesses: Json = {}
         left_out: dict[str, str] = {}
         # If a product has several groups of pods, prefer one without a reason to omit it.
@@ -55,29 +57,32 @@ class EntryGuesser:
             if group.kind in guesses:
                 continue
             is_pooler = group not in discovered  # `with_reasons_to_omit` adds the groups' connection poolers
-            if why_omitted and is_pooler and not corrected.get(group.kind):
+            if why_omitted and is_pooler and not user_entries.get(group.kind):
                 continue
             guesses[group.kind] = _proposed_entry(group)
-            if why_omitted and group.kind not in corrected:
+            if why_omitted and group.kind not in user_entries:
                 left_out[group.kind] = why_omitted
             if group.kind == "identity":
                 self.found_zitadel = bool(group.installer.extra_account_keys)  # only ZITADEL has such keys
         return guesses, left_out
 
-    def _discover(self, corrected: Json) -> list[PodGroup]:
+    def _discover(self, user_entries: Json) -> list[PodGroup]:
         """Return the groups of known servers in the namespaces in question, as far as they fit the corrections."""
-        namespaces = {self._namespace, *(entry["namespace"] for entry in corrected.values() if entry.get("namespace"))}
+        namespaces = {
+            self._namespace,
+            *(entry["namespace"] for entry in user_entries.values() if entry.get("namespace")),
+        }
         groups = [
             group
             for namespace in sorted(namespaces)
             for group in inventory.server_groups_below(self._api, f"{CORE}/namespaces/{namespace}")
         ]
-        return [group for group in groups if self._fits_correction(group, corrected.get(group.kind, {}))]
+        return [group for group in groups if self._fits_correction(group, user_entries.get(group.kind, {}))]
 
-    def _fits_correction(self, group: PodGroup, corrected: Json) -> bool:
+    def _fits_correction(self, group: PodGroup, user_entry: Json) -> bool:
         """Return whether these servers may be the ones that a correction means."""
-        in_namespace = group.namespace == (corrected.get("namespace") or self._namespace)
-        selector = str(corrected.get("selector") or "")
+        in_namespace = group.namespace == (user_entry.get("namespace") or self._namespace)
+        selector = str(user_entry.get("selector") or "")
         return in_namespace and (not selector or selects(selector, labels_of(group.pods[0])))
 
 

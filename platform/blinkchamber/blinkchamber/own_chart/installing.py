@@ -1,8 +1,9 @@
 """Installs a user's chart for `chaosblink run --chart`, and waits until all its pods are ready.
 
-The user's manifests and --before-install command come first. While Helm runs, and afterwards, `_advance` is called
-repeatedly: it unseals Vault, replaces pods that missed Vault's injector, and gives up if the installation is stuck. It
-counts as stuck after a time without progress, which `watch.note_progress()` restarts.
+The `plan` has the user's `request` and the rendered chart (`release`). The user's manifests and --before-install
+command come first. While Helm runs, and afterwards, `_advance` is called repeatedly: it unseals Vault, replaces pods
+that missed Vault's injector, and gives up if the installation is stuck. It counts as stuck after a time without
+progress, which `watch.note_progress()` restarts.
 """
 
 from __future__ import annotations
@@ -17,18 +18,21 @@ from typing import TYPE_CHECKING
 from blinkchamber import helm
 from blinkchamber.cluster.children import run_to_end
 from blinkchamber.own_chart import nodes
-from blinkchamber.own_chart.cluster import KindCluster, path_with_tools
+from blinkchamber.own_chart.cluster import KindCluster
+from blinkchamber.own_chart.installation_helpers import (
+    awaited_from_operators,
+    environment_for_user_command,
+    policies_that_admit_suite,
+)
 from blinkchamber.own_chart.obstacles import NotReady, Snapshot, WaitReason
 from blinkchamber.own_chart.planning import CRD_KIND, InstallPlan
 from blinkchamber.own_chart.vault_injector import pods_that_missed_injector
 from blinkchamber.own_chart.watching import InstallationWatch, Progress
-from chaosblink.conformance.charts.objects import list_at, mapping_at, texts_at
 from chaosblink.conformance.charts.renderer import program
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.kubernetes import changes, names
+from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.api import CORE, ApiUnavailable, Conflict, NotFound
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.system.environment import user_command_environment
 from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.locations import RUNS_FOLDER
 from chaosblink.system.state import write_private
@@ -91,8 +95,9 @@ class Installation:
         self._progress(f"installing {self.plan.request.chart.release} into the namespace {self.plan.namespace}")
         self.watch.note_progress()
         try:
-            arguments = [f"--timeout={STEP_TIMEOUT_S}s", *self.plan.renderer.installation()]
-            helm_runs = NotReady("Helm", WaitReason.STARTING)
+            chart_arguments = self.plan.renderer.installation()  # the release's name, the chart and its values
+            arguments = [f"--timeout={STEP_TIMEOUT_S}s", *chart_arguments]
+            helm_runs = NotReady("Helm", WaitReason.STARTING)  # so the watch does not take the installation for done
             self._helm("install", *arguments, meanwhile=lambda: self._advance(set_up, helm_runs))
         except helm.HelmError as error:
             troubles = [one for one in self.watch.reader.snapshot().not_ready() if one.why.is_trouble]
@@ -101,14 +106,9 @@ class Installation:
         self._progress("all pods are ready")
 
     def admit_suite(self) -> None:
-        """Let the suite's clients reach the pods that the chart's NetworkPolicies shield."""
-        policies = self.watch.reader.listed(_NETWORKING, "networkpolicies")
-        shielding = [shield for shield in policies if "Ingress" in list_at(shield, "spec", "policyTypes")]
-        suite = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": names.NAMESPACE}}}
-        for index, shield in enumerate(shielding):
-            metadata = {"name": f"chaosblink-{index}", "namespace": shield["metadata"]["namespace"]}
-            spec = {"podSelector": mapping_at(shield, "spec", "podSelector"), "ingress": [{"from": [suite]}]}
-            policy = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}
+        """Let BlinkChaos's test clients reach the pods that the chart's NetworkPolicies shield."""
+        chart_policies = self.watch.reader.listed(_NETWORKING, "networkpolicies")
+        for policy in policies_that_admit_suite(chart_policies):
             Applier(self.cluster.api).apply([policy])
             self.note("Further NetworkPolicies let the suite's clients in.")
 
@@ -172,22 +172,11 @@ class Installation:
         _repeat_until_true(applied)
 
     def _run_user_command(self, option: str, command: str, vault_variables: dict[str, str]) -> None:
-        """Run the user's command for an option, without inherited variables that would lead it to another cluster.
-
-        `vault_variables` are those of our Vault, for --after-vault. Then the user's own variables for Vault are dropped
-        too.
-        """
-        dropped_prefixes: tuple[str, ...] = (*helm.REDIRECTING_VARIABLE_PREFIXES, "KUBERNETES_MASTER")
-        if vault_variables:
-            dropped_prefixes += ("VAULT_", "BAO_")
-        environment = {
-            name: value for name, value in user_command_environment().items() if not name.startswith(dropped_prefixes)
-        }
-        environment |= {"KUBECONFIG": str(self.cluster.kubeconfig), "HELM_NAMESPACE": self.plan.namespace}
-        search_path = path_with_tools(environment.get("PATH", ""))
+        """Run the shell command that the user has given with an option; PlatformError if it fails."""
+        environment = environment_for_user_command(self.cluster, self.plan.namespace, vault_variables)
         self._progress(f"running the command of {option}")
-        if code := run_to_end(["sh", "-c", command], environment | vault_variables | {"PATH": search_path}):
-            raise PlatformError(f"the command of {option} ended with exit code {code}; its output is above")
+        if exit_code := run_to_end(["sh", "-c", command], environment):
+            raise PlatformError(f"the command of {option} ended with exit code {exit_code}; its output is above")
         self.watch.note_progress()
 
     def _advance(self, set_up: ServerSetUp | None, *also_awaited: NotReady) -> bool:
@@ -199,10 +188,10 @@ class Installation:
                 *also_awaited,
                 *awaited_vault,
                 *self._replace_uninjected(snapshot),
-                *self._awaited_from_operators(snapshot),
+                *awaited_from_operators(self.plan, snapshot.pods),
             ]
             return self.watch.is_done(snapshot, others)
-        except ApiUnavailable as error:  # the API is unreachable for now
+        except ApiUnavailable as error:
             nothing = Snapshot(pods=[], workloads=[], jobs=[], warnings=[])
             return self.watch.is_done(nothing, [NotReady("the cluster", WaitReason.STARTING, str(error))])
 
@@ -233,20 +222,6 @@ class Installation:
             self.watch.note_progress()
             yield NotReady(metadata["name"], WaitReason.STARTING, "it is being replaced")
 
-    def _awaited_from_operators(self, snapshot: Snapshot) -> Iterator[NotReady]:
-        """Yield the workloads for which an operator has not yet made all pods."""
-        for workload in (one for one in self.plan.release.workloads if one.operated):
-            # `operated` is the custom resource from which an operator makes pods. They may lack that resource's own
-            # labels.
-            labels = workload.labels.items() - texts_at(workload.operated, "metadata", "labels").items()
-            existing = [pod for pod in snapshot.pods if labels <= texts_at(pod, "metadata", "labels").items()]
-            if len(existing) < workload.replicas:
-                yield NotReady(
-                    str(workload),
-                    WaitReason.STARTING,
-                    f"its operator has made {len(existing)} of {workload.replicas} pods",
-                )
-
 
 @contextmanager
 def installation(
@@ -270,7 +245,7 @@ def installation(
 
 
 def _repeat_until_true(step: Callable[[], bool]) -> None:
-    """Repeat a step until it returns true. Unlike elsewhere, an error ends the wait."""
+    """Repeat a step until it returns true. The first error ends the wait, and is raised."""
 
     def result_or_error() -> bool | Exception:
         try:

@@ -1,10 +1,8 @@
 """The first step of `chaosblink run --chart`: renders the user's chart, and refuses one that cannot start.
 
-`install_plan` applies the conformance rules for charts to the rendered objects, and turns the user's request into a
-plan. No cluster exists yet, so a mistake costs only seconds.
-
-A `Release` is the rendered chart, and a reading is the result of the rules on it. An obstacle is a broken rule that
-would keep the chart from starting. `corrections` are the keys of the user's --platform file.
+`install_plan` applies the conformance rules for charts to the rendered chart (the `release`), and turns the user's
+request into a plan. No cluster exists yet, so a mistake costs only seconds. A reading is the result of those rules, and
+an obstacle is a broken rule that would keep the chart from starting.
 """
 
 from __future__ import annotations
@@ -17,16 +15,12 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.own_chart.zitadel import ACCOUNT_SECRET
 from chaosblink.conformance.charts import documents, manifest_files, reading
 from chaosblink.conformance.charts.objects import Object, text_at
-from chaosblink.conformance.charts.references import SECRET
-from chaosblink.conformance.charts.release import Release
 from chaosblink.conformance.charts.renderer import Chart, Renderer
 from chaosblink.conformance.charts.rules import ChartRelease
 from chaosblink.instances import PlatformError, raise_if_any
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.recording.chart_results import ChartResult
 from chaosblink.recording.rule_results import FAIL
 from chaosblink.report.chart_reading import ChartReading
@@ -36,10 +30,6 @@ Progress = Callable[[str], None]
 CRD_KIND = "CustomResourceDefinition"
 _RULES_A_COMMAND_MAY_CURE = ("chart-references", "chart-services", "vault-storage", "vault-injection")
 """The rules that report a missing object or server, which the user's --before-install or --after-vault may add."""
-_OLDEST_ZITADEL = (4, 6)
-"""The first release with the API `project.v2`, through which we create the test users' application."""
-_ZITADEL_RELEASE = re.compile(r"(?:^|/)zitadel:v?(([2-4])\.(\d+)\.\d+)")
-"""Finds the version in an image's name, such as `zitadel:v4.6.2`: all of it, the major and the minor number."""
 
 
 @dataclass(frozen=True)
@@ -52,6 +42,7 @@ class InstallRequest:
     after_vault: str = ""
     images: tuple[str, ...] = ()
     corrections: Path | None = None
+    """The --platform file, whose keys override what BlinkChaos guesses about the servers."""
 
     @property
     def has_command(self) -> bool:
@@ -87,7 +78,7 @@ def install_plan(request: InstallRequest, rules_off: dict[str, str], progress: P
     prerequisites = [one for manifest_objects in manifests.values() for one in manifest_objects]
     with reading.opened(request.chart, rules_off, beside=prerequisites) as (chart_reading, renderer, release):
         _refuse_obstacles(chart_reading, request)
-        assert release
+        assert release  # a chart that cannot be rendered has an obstacle
         # A command may install an operator, so with one we cannot know which kinds the cluster will have.
         if not request.before_install:
             with_crds = documents.parse(renderer.with_definitions(), "the chart's render with its crds").objects
@@ -101,32 +92,10 @@ def install_plan(request: InstallRequest, rules_off: dict[str, str], progress: P
         progress(f"read the chart {chart_reading.name}: {len(release.objects)} objects, with {servers}")
         for finding in findings.values():
             progress(f"warning: {finding.warning}")
-        if chart_reading.expected and not (manifests or request.has_command):
+        supplies_nothing = not (manifests or request.has_command)
+        if chart_reading.expected and supplies_nothing:
             progress(f"expected from outside the chart: {'; '.join(chart_reading.expected)}")
         yield InstallPlan(request, renderer, release, manifests, findings)
-
-
-def check_zitadel(plan: InstallPlan, corrections: Json) -> None:
-    """Refuse a ZITADEL that is too old for our set-up, unless the user supplies its account or leaves it out.
-
-    Only a tag of ZITADEL's releases counts: any other may be that of the user's own build.
-    """
-    identity_entry = corrections.get("identity", {})
-    is_left_out = identity_entry is None
-    if is_left_out or identity_entry.get("secret", ACCOUNT_SECRET) != ACCOUNT_SECRET:  # or it names its own account
-        return
-    prerequisites = Release([one for manifest_objects in plan.manifests.values() for one in manifest_objects])
-    releases = plan.release, prerequisites
-    supplies_account = any(secret.name == ACCOUNT_SECRET for release in releases for secret in release.every(SECRET))
-    if supplies_account:
-        return
-    for container in (container for release in releases for container in release.of_kind("identity")):
-        tag = _ZITADEL_RELEASE.search(text_at(container.spec, "image"))
-        if container.workload.replicas and tag and (int(tag[2]), int(tag[3])) < _OLDEST_ZITADEL:
-            raise PlatformError(
-                f"{container} runs ZITADEL {tag[1]}, but creating its test users needs 4.6 or later: upgrade it, "
-                "or in a file for --platform name your own account in `identity.secret`, or write `identity: null`"
-            )
 
 
 def _check_namespace_and_folder(chart: Chart) -> None:

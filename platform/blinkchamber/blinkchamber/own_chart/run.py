@@ -18,11 +18,12 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.own_chart import cluster, faults, findings, node_count, nodes
+from blinkchamber.own_chart import cluster, experiment_choice, faults, findings, node_count, nodes
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import Installation, installation
-from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, check_zitadel, install_plan
+from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, install_plan
 from blinkchamber.own_chart.set_up import ServerSetUp, as_yaml, read_corrections
+from blinkchamber.own_chart.zitadel_version import check_zitadel
 from chaosblink.conformance.charts import identity, reading
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
@@ -40,6 +41,8 @@ from chaosblink.system import subject
 from chaosblink.system.environment import SUMMARY_FOLLOWS_VARIABLE
 from chaosblink.system.state import write_private
 
+NODES_FOR_BLINKCHAOS = 1
+
 
 def install_and_test(
     request: InstallRequest,
@@ -50,7 +53,7 @@ def install_and_test(
     existing_cluster: str = "",
 ) -> int:
     """Install and test a chart, and return the exit code of `run`. `existing_cluster` names a kind cluster to use."""
-    options = options.with_seed_and_known_failures()  # chooses a seed, if there is none
+    options = options.with_seed_and_known_failures()
     check_options(options, earlier)
     if options.find_load:
         raise PlatformError("--find-load makes several runs: use --chart with --keep, and then --platform")
@@ -62,10 +65,9 @@ def install_and_test(
     cluster.fetch_helm()
     with install_plan(request, rules_off, progress) as plan:
         check_zitadel(plan, corrections)
-        faults.check_choice(options, plan, corrections)
+        experiment_choice.check_choice(options, plan, corrections)
         images = Images.of(plan)
-        # One more for BlinkChaos itself.
-        node_total = node_count.count_needed(plan.release, node_count.machine_resources()) + 1
+        chart_nodes = node_count.count_needed(plan.release, node_count.machine_resources())
         chart_identity = identity.identify(plan.renderer.pinned())
         # For the run in the cluster: the version under test, and that we print the summary ourselves.
         variables = {
@@ -75,7 +77,7 @@ def install_and_test(
         if existing_cluster:
             cluster_context = cluster.borrowed_cluster(existing_cluster, images)
         else:
-            cluster_context = cluster.new_cluster("chart", node_total, images, keep, progress)
+            cluster_context = cluster.new_cluster("chart", chart_nodes + NODES_FOR_BLINKCHAOS, images, keep, progress)
         with (
             cluster.environment_set(variables),
             cluster_context as kind_cluster,
@@ -151,13 +153,14 @@ def _check_and_run_experiments(
     faults.allow_chaos(installed.cluster, platform_file, every_fault=True)
     progress("applying the conformance rules")
     broken_in_chart = installed.plan.findings
-    readiness = findings.apply_conformance_rules(installed.cluster.name, platform_file).with_places(broken_in_chart)
-    click.echo(f"conformance: {readiness.error}" if readiness.error else readiness.text())
-    checked_live = {one.rule for one in readiness.results if one.status != OFF}
+    live_results = findings.apply_conformance_rules(installed.cluster.name, platform_file)
+    conformance = live_results.with_places(broken_in_chart)  # its fixes say where to edit the chart
+    click.echo(f"conformance: {conformance.error}" if conformance.error else conformance.text())
+    checked_live = {one.rule for one in conformance.results if one.status != OFF}
     only_seen_in_chart = [finding.warning for rule, finding in broken_in_chart.items() if rule not in checked_live]
     warnings = [*installed.notes, *only_seen_in_chart]
     repeat_with = shlex.join(_repeating_options(installed.plan.request))
-    additions = findings.ReportAdditions(chart_identity, readiness, warnings, f"chaosblink run {repeat_with}")
+    additions = findings.ReportAdditions(chart_identity, conformance, warnings, f"chaosblink run {repeat_with}")
     images = identity.images_of(installed.watch.reader.pods())
 
     def amend(folders: list[Path]) -> None:

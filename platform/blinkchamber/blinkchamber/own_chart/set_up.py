@@ -83,7 +83,7 @@ class ServerSetUp:
 
     def advance(self) -> None:
         """Open Vault as far as its pods allow by now. Call it repeatedly; PlatformError only if waiting cannot help."""
-        with suppress(ApiUnavailable):  # the API is unreachable for now
+        with suppress(ApiUnavailable):
             if vault := self._vault or self._find_vault():
                 vault.advance()
 

@@ -51,7 +51,7 @@ def _namespaces(api: Api, name: str, progress: Callable[[str], None]) -> list[st
     """
     try:
         return stored_secrets.namespaces_with(api, name)
-    except ApiUnavailable:  # the API is unreachable
+    except ApiUnavailable:
         raise
     except PlatformError as error:
         progress(f"warning: if `set-up` has made a Secret {name}, its token was not revoked: {error}")

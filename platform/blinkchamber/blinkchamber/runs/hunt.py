@@ -72,9 +72,13 @@ def hunt(
     overrides: tuple[str, ...],
     progress: Progress,
 ) -> int:
-    """Hunt until no further round fits into the budget; return 1 if anything was found, else 0."""
+    """Hunt in a store until no further round fits into the budget; return 1 if anything was found, else 0.
+
+    `name` is the platform's. If it is not up, it is brought up with the chart's `overrides`, and stays only with
+    `keep`.
+    """
     deadline = time.monotonic() + budget_s
-    options = Options(seed=seed).with_seed_and_known_failures()  # chooses a seed, if there is none
+    options = Options(seed=seed).with_seed_and_known_failures()
     experiments = staged_experiments(store, progress)
     rng = random.Random(options.seed)
     if cluster_life.selected_cluster(name):
@@ -102,11 +106,16 @@ def _usable_experiments(
     for each in experiments:
         if why := refused.get(each.name):
             progress(f"{each.name} is not run: {why}")
-        elif not sweeping or (each.staging and each.staging.then == REVERT):
+        elif not sweeping or _ends_its_fault(each):
             usable.append(each)
     if not usable:
         raise PlatformError("no staged experiment can run on this platform: `chaosblink doctor` says why")
     return usable
+
+
+def _ends_its_fault(experiment: Experiment) -> bool:
+    """Return whether an experiment reacts to its stage by ending the first fault, and not with a second one."""
+    return bool(experiment.staging and experiment.staging.then == REVERT)
 
 
 def _run_attempts(target: Target, attempts: Attempts, rng: random.Random, deadline: float) -> Iterator[Outcome]:
@@ -125,7 +134,7 @@ def _run_attempts(target: Target, attempts: Attempts, rng: random.Random, deadli
             longest_round_s = max(longest_round_s, time.monotonic() - began)
             if outcome.replaced is None or time.monotonic() + longest_round_s > deadline:
                 return
-            attempt = attempts.send(outcome.replaced)
+            attempt = attempts.send(outcome.replaced)  # a sweep chooses its next attempt by this
     finally:
         run_folder.keep_unless_empty(folder)
 
@@ -134,10 +143,9 @@ def _run_attempt(target: Target, attempt: Attempt, seed: int, folder: Path) -> O
     """Run one round. Its folder stays, with a report, only if it has found something."""
     variables = (f"stage={attempt.stage}", f"delay={attempt.delay_s:g}")
     options = Options((attempt.experiment,), only_round=1, seed=seed, variables=variables)
-    with open_session(
-        target, [experiment_file.find(attempt.experiment, variables)], options, lambda _: None, folder
-    ) as session:
-        verdicts = session.recording(attempt.experiment).verdicts
+    experiments = [experiment_file.find(attempt.experiment, variables)]
+    with open_session(target, experiments, options, lambda _: None, folder) as session:
+        verdicts = session.recording(attempt.experiment).verdicts  # this runs the round
     recorded = read_run(folder).experiments[0].rounds[0]
     leaders = [
         read.instance for read in recorded.final_reads if read.store == recorded.store and read.role in LEADER_ROLES
@@ -163,7 +171,10 @@ def _describe_outcome(outcome: Outcome) -> str:
 
 
 def summary_lines(outcomes: list[Outcome], experiments: list[Experiment]) -> Iterator[str]:
-    """Yield the lines that end a hunt: what was not tried, what a sweep saw, and each find with its command."""
+    """Yield the lines that end a hunt: what was not tried, what a sweep saw, and each find with its command.
+
+    `experiments` are those that should have been tried at each of their stages (`hunt_at`); a sweep has none.
+    """
     with_finds = [each for each in outcomes if each.finds]
     yield f"\nattempts: {len(outcomes)}, finds: {len(with_finds)}"
     tried = {replace(each.attempt, delay_s=0.0) for each in outcomes}

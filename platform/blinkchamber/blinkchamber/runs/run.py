@@ -7,7 +7,8 @@ counts as local.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -40,13 +41,13 @@ def run(
     afterwards: Callable[[Target, Path], None] | None = None,
     include: tuple[str, ...] = (),
 ) -> int:
-    """Run the chosen experiments on a platform that is up, or is brought up for them; return the exit code.
+    """Run the chosen experiments on the platform `name`, which is brought up if need be; return the exit code.
 
     `overrides` are the chart's values for a new platform, and `keep` leaves that platform up. `earlier` names runs to
     compare with. `afterwards` gets a local run's folder after its faults. In a cluster, `include` names the commands
     whose latest results join the report.
     """
-    options = options.with_seed_and_known_failures()  # chooses a seed, if there is none
+    options = options.with_seed_and_known_failures()
     earlier = earlier or EarlierRuns()
     check_options(options, earlier)
     if include and options.find_load:
@@ -55,28 +56,44 @@ def run(
         raise PlatformError("--include needs a cluster: on a local platform, use --conformance")
     chosen = resolver.choose(options, complain=progress).experiments
     if cluster := cluster_life.selected_cluster(name):
-        # A storm is a random series of faults, and counts as one experiment.
-        if options.storm and (why := resolver.refusals_by_platform_kind("kubernetes", chosen).get(chosen[0].name)):
-            raise PlatformError(f"{why}: use --target local")
-        results = suite_results.latest(name, include)
-        for command, folder in results.items():
-            if not folder:
-                progress(f"this run cannot pass, because `chaosblink {command}` has left no recent result to include")
-        # With results to include, we print the summary here, and the pod must not print its own.
-        os.environ[SUMMARY_FOLLOWS_VARIABLE] = "1" if results else ""
-        try:
-            code, folders = cluster.run(_command(chosen, options), overrides, keep, progress)
-        finally:
-            del os.environ[SUMMARY_FOLLOWS_VARIABLE]
-        if results and folders:
-            return _report_with(results, folders, earlier, progress) or code
-        return finish_downloaded_run(code, folders, earlier)  # writes the reports of the downloaded folders
+        _refuse_storm_that_needs_local(chosen, options)
+        included = _latest_results(name, include, progress)
+        with _summary_printed_here(bool(included)):
+            exit_code, folders = cluster.run(_command(chosen, options), overrides, keep, progress)
+        if included and folders:
+            return _report_with(included, folders, earlier, progress) or exit_code
+        return finish_downloaded_run(exit_code, folders, earlier)
     named_ones_must_run = options.experiments and options.needs_all
     if named_ones_must_run and not names.in_pod():
         _refuse_cluster_experiments(chosen)
     with running_platform(name, overrides, keep, progress) as target:
         last_step = partial(afterwards, target) if afterwards else None
-        return run_experiments(target, chosen, options, progress, earlier, afterwards=last_step)  # runs the experiments
+        return run_experiments(target, chosen, options, progress, earlier, afterwards=last_step)
+
+
+def _refuse_storm_that_needs_local(chosen: list[Experiment], options: Options) -> None:
+    """Raise PlatformError if a cluster cannot run the storm: a random series of faults, and the only experiment."""
+    if options.storm and (why := resolver.refusals_by_platform_kind("kubernetes", chosen).get(chosen[0].name)):
+        raise PlatformError(f"{why}: use --target local")
+
+
+def _latest_results(name: str, commands: tuple[str, ...], progress: Progress) -> dict[str, Path | None]:
+    """Return the folder of each command's latest result on the cluster; None, with a warning, if it has none."""
+    results = suite_results.latest(name, commands)
+    for command, folder in results.items():
+        if not folder:
+            progress(f"this run cannot pass, because `chaosblink {command}` has left no recent result to include")
+    return results
+
+
+@contextmanager
+def _summary_printed_here(is_printed_here: bool) -> Iterator[None]:
+    """Tell a pod that starts in the block whether to leave the summary to us, who add further results first."""
+    os.environ[SUMMARY_FOLLOWS_VARIABLE] = "1" if is_printed_here else ""
+    try:
+        yield
+    finally:
+        del os.environ[SUMMARY_FOLLOWS_VARIABLE]
 
 
 def _refuse_cluster_experiments(chosen: list[Experiment]) -> None:
@@ -100,7 +117,7 @@ def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: 
 
 def _command(chosen: list[Experiment], options: Options) -> list[str]:
     """Return the command for the same run in a pod, whose image has only the shipped experiments."""
-    # An experiment's `argument` differs from its name if the user has given the path of a file.
+    # An experiment's `command_line_name` differs from its name if the user has given the path of a file.
     if absent := [each.command_line_name for each in chosen if each.command_line_name != each.name]:
         raise PlatformError(f"{absent[0]} is not in the suite's image: put it into experiments/ and deploy again")
     named = tuple(each.name for each in chosen) if options.experiments else ()

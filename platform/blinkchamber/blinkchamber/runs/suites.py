@@ -45,7 +45,7 @@ SESSION = pytest.StashKey[Any]()
 INTERRUPTED_EXIT_CODE = 130
 
 
-class _Run:
+class _RunPlugin:
     """A pytest plugin that tells Ctrl-C from an exit by the tests, and gives the current run to fixtures."""
 
     def __init__(self, session: object) -> None:
@@ -70,7 +70,7 @@ def run_pytest(
     fixed = ["-c", os.devnull, f"--rootdir={ROOT}", f"--confcutdir={ROOT}"]
     fixed += ["-o", f"pythonpath={shlex.quote(str(ROOT))}"]  # pytest splits it at spaces
     fixed += ["--import-mode=importlib", "-p", "no:cacheprovider", "-W", "ignore::pytest.PytestAssertRewriteWarning"]
-    run = _Run(session)
+    run = _RunPlugin(session)
     code = int(pytest.main([*map(str, files), *fixed, *options], plugins=[run, *plugins]))
     return INTERRUPTED_EXIT_CODE if run.interrupted else code
 
@@ -91,7 +91,7 @@ def try_own(session: object) -> int:
     code = run_pytest(
         files, ["-n", "0", "-q", "-rN", "--tb=line", "--no-header", "--disable-warnings"], session=session
     )
-    _tie_to_promises(session)
+    _mark_failures_explained_by_promises(session)
     return 0 if code == pytest.ExitCode.NO_TESTS_COLLECTED else code
 
 
@@ -106,23 +106,25 @@ def _failover_files(session: Any) -> list[Path]:
     return [
         ROOT / file
         for file, name in _EXPERIMENT_BY_FAILOVER_FILE.items()
-        if _verdicts(session, name) & {"pass", "fail"}
+        if _verdict_words(session, name) & {"pass", "fail"}
     ]
 
 
-def _tie_to_promises(session: Any) -> None:
+def _mark_failures_explained_by_promises(session: Any) -> None:
     """Mark those of our failed tests whose experiment has broken a promise, so that a failure is listed only once."""
-    files = [
-        file for file, name in _EXPERIMENT_BY_FAILOVER_FILE.items() if _verdicts(session, name) & {"fail", "unknown"}
+    files_of_broken = [
+        file
+        for file, name in _EXPERIMENT_BY_FAILOVER_FILE.items()
+        if _verdict_words(session, name) & {"fail", "unknown"}
     ]
     results = own_tests.read(session.folder)
-    tied = [each for each in results if each.name.partition("::")[0] in files and each.result != "pass"]
-    if tied:
-        marked = (msgspec.structs.replace(each, follows_promises=each in tied) for each in results)
+    explained = [each for each in results if each.name.partition("::")[0] in files_of_broken and each.result != "pass"]
+    if explained:
+        marked = (msgspec.structs.replace(each, follows_promises=each in explained) for each in results)
         own_tests.replace_all(session.folder, marked)
 
 
-def _verdicts(session: Any, experiment: str) -> set[str]:
+def _verdict_words(session: Any, experiment: str) -> set[str]:
     """Return the verdicts on an experiment's promises; none if the run lacks it."""
     if experiment not in session.experiments:
         return set()
