@@ -57,11 +57,8 @@ def _machine_checks() -> list[Check]:
     load = os.getloadavg()[0]
     python = sys.version_info
     cores = allowed_cores()
-    free_gib = machine.free_gib
     cores_text = f"{cores:g}" if cores == machine.cores else f"{cores:g} threads of {machine.cores:g} real ones"
     _, max_open_files = resource.getrlimit(resource.RLIMIT_NOFILE)  # the hard limit
-    state_folder = state_root()
-    free_disk_gib = psutil.disk_usage(str(nearest_existing(state_folder))).free / 2**30  # the folder may not exist yet
     return [
         Check(
             "CPython 3.11 or later",
@@ -76,24 +73,8 @@ def _machine_checks() -> list[Check]:
             needed_for=(LOCAL, KIND),
             remedy="clients and servers share them: add cores",
         ),
-        *[
-            Check(
-                f"{needed_gib:g} GiB of memory for a {purpose}",
-                ok=free_gib >= needed_gib,
-                found=f"{free_gib:.1f} GiB available",
-                needed_for=(purpose,),
-            )
-            for purpose, needed_gib in MIN_MEMORY_GIB.items()
-        ],
-        *[
-            Check(
-                f"{needed_gib:g} GiB of disk for a {purpose}",
-                ok=free_disk_gib >= needed_gib,
-                found=f"{free_disk_gib:.0f} GiB free at {state_folder}",
-                needed_for=(purpose,),
-            )
-            for purpose, needed_gib in MIN_DISK_GIB.items()
-        ],
+        *_memory_checks(machine.free_gib),
+        *_disk_checks(),
         *[_parts_check(purpose, target, machine) for purpose, target in ((LOCAL, "local"), (KIND, "kind"))],
         Check(
             f"{capacity.PROCESSES_WITH_ALL_PARTS} processes",
@@ -114,6 +95,24 @@ def _machine_checks() -> list[Check]:
             found=f"load {load:.1f} on {cores:g} cores",
             remedy="timings are unreliable now",
         ),
+    ]
+
+
+def _memory_checks(free_gib: float) -> list[Check]:
+    found = f"{free_gib:.1f} GiB available"
+    return [
+        Check(f"{gib:g} GiB of memory for a {purpose}", ok=free_gib >= gib, found=found, needed_for=(purpose,))
+        for purpose, gib in MIN_MEMORY_GIB.items()
+    ]
+
+
+def _disk_checks() -> list[Check]:
+    state_folder = state_root()
+    free_gib = psutil.disk_usage(str(nearest_existing(state_folder))).free / 2**30  # the folder may not exist yet
+    found = f"{free_gib:.0f} GiB free at {state_folder}"
+    return [
+        Check(f"{gib:g} GiB of disk for a {purpose}", ok=free_gib >= gib, found=found, needed_for=(purpose,))
+        for purpose, gib in MIN_DISK_GIB.items()
     ]
 
 

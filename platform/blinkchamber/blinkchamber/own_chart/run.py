@@ -59,9 +59,7 @@ def install_and_test(
         raise PlatformError("--find-load makes several runs: use --chart with --keep, and then --platform")
     run_folder.check_can_write_runs()
     corrections = _load_corrections(request.corrections)
-    rules_off = {}  # the conformance rules that the user has turned off, with the reasons
-    if request.corrections and corrections.get(RULES_OFF):
-        rules_off = reading.rules_off(request.corrections)
+    rules_off = _rules_off(request, corrections)
     cluster.fetch_helm()
     with install_plan(request, rules_off, progress) as plan:
         check_zitadel(plan, corrections)
@@ -69,11 +67,7 @@ def install_and_test(
         images = Images.of(plan)
         chart_nodes = node_count.count_needed(plan.release, node_count.machine_resources())
         chart_identity = identity.identify(plan.renderer.pinned())
-        # For the run in the cluster: the version under test, and that we print the summary ourselves.
-        variables = {
-            subject.SUBJECT_VARIABLE: subject.current_subject(Path(request.chart.source, "Chart.yaml")),
-            SUMMARY_FOLLOWS_VARIABLE: "1",
-        }
+        variables = _variables_for_run(request)
         if existing_cluster:
             cluster_context = cluster.borrowed_cluster(existing_cluster, images)
         else:
@@ -84,14 +78,11 @@ def install_and_test(
             # A new cluster is removed as a whole, so the chart need not be uninstalled.
             installation(kind_cluster, plan, progress, keep=keep or kind_cluster.is_new) as installed,
         ):
-            if kind_cluster.is_new:
-                installed.note(*nodes.label_and_taint(kind_cluster.api, plan.release))
-            installed.note(*node_count.overbooking_warnings(plan.release, node_count.machine_resources()))
+            _arrange_nodes(installed)
             platform_file = _install(installed, chart_identity.name, corrections, progress)
             if keep:
-                progress(
-                    f"to test it again: chaosblink run --context {kind_cluster.context} --platform {platform_file}"
-                )
+                command = f"chaosblink run --context {kind_cluster.context} --platform {platform_file}"
+                progress(f"to test it again: {command}")
             exit_code, folders = _check_and_run_experiments(
                 installed, chart_identity, platform_file, options, earlier, progress
             )
@@ -101,6 +92,27 @@ def install_and_test(
         print_run_summary(folders[0])
         run_folder.write_and_print_report(folders[0])
     return exit_code
+
+
+def _rules_off(request: InstallRequest, corrections: Json) -> dict[str, str]:
+    """Return the conformance rules that the user has turned off, with the reasons."""
+    if request.corrections and corrections.get(RULES_OFF):
+        return reading.rules_off(request.corrections)
+    return {}
+
+
+def _variables_for_run(request: InstallRequest) -> dict[str, str]:
+    """Return the variables that tell the run in the cluster the version under test, and that we print its summary."""
+    version = subject.current_subject(Path(request.chart.source, "Chart.yaml"))
+    return {subject.SUBJECT_VARIABLE: version, SUMMARY_FOLLOWS_VARIABLE: "1"}
+
+
+def _arrange_nodes(installed: Installation) -> None:
+    """Give a new cluster's nodes the labels that the chart asks for, and warn if it overbooks this machine."""
+    release = installed.plan.release
+    if installed.cluster.is_new:
+        installed.note(*nodes.label_and_taint(installed.cluster.api, release))
+    installed.note(*node_count.overbooking_warnings(release, node_count.machine_resources()))
 
 
 def _load_corrections(file: Path | None) -> Json:
