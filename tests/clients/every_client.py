@@ -17,6 +17,7 @@ from typing import Any
 
 from blinkchamber.clients.routes import MailRoute
 from blinkchamber.components import COMPONENT_CLASSES
+from blinkchamber.local.layout import load_values
 from chaosblink import components
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Attempt
@@ -46,6 +47,7 @@ class Platform(Target):
 
     def __init__(self, folder: Path, address: str) -> None:
         self.state, self.ca_file, self._address = folder, folder / "ca.crt", address
+        self.settings = load_values()
 
     def instances(self, component: str) -> list[Instance]:
         return [Instance(f"{component}-0", component, 0, self._address, PORT, "")]

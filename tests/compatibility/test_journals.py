@@ -18,6 +18,8 @@ from tests.support.servers.redis_servers import until_steady
 from tests.support.user_commands import call, in_use, repeated
 
 ROOT, RELEASE = Path(__file__).parents[2], "5a24545"
+INJECTOR = "f1318968"
+"""The commit whose tests/support/injection/left_open.py injects a fault with that release's names."""
 ARGUMENTS = {
     "kill": {"stays_down": True},
     "stop": {},
@@ -38,11 +40,12 @@ pair, load = two_servers.pair, two_servers.load
 def release(tmp_path_factory):
     """Return a function that lets the release inject a fault."""
     folder = tmp_path_factory.mktemp("release")
-    files = subprocess.run(["git", "archive", RELEASE, "chaosblink", "platform"], cwd=ROOT, capture_output=True)
-    if files.returncode:
-        pytest.skip("needs the repository's history")
-    subprocess.run(["tar", "-x", "-C", folder], input=files.stdout, check=True)
-    path = f"{folder}:{folder}/platform/blinkchamber:{ROOT}"
+    for commit, *paths in ((RELEASE, "chaosblink", "platform"), (INJECTOR, "tests")):
+        files = subprocess.run(["git", "archive", commit, *paths], cwd=ROOT, capture_output=True)
+        if files.returncode:
+            pytest.skip("needs the repository's history")
+        subprocess.run(["tar", "-x", "-C", folder], input=files.stdout, check=True)
+    path = f"{folder}:{folder}/platform/blinkchamber"
 
     def inject(place, where, fault, followers):
         arguments = {"followers": followers} if fault == "lag" else ARGUMENTS.get(fault, {})
@@ -61,7 +64,7 @@ def undo(target):
 
 
 def rules_beside(pair):
-    inside = two_servers.network.entering
+    inside = two_servers.network.nsenter_prefix
     said = [call(*inside(node), "nft", "list", "ruleset") for node in (pair.victim.node, f"{pair.layout.name}-fabric")]
     return "drop" in "".join(said)
 

@@ -13,7 +13,7 @@ def home(tmp_path, monkeypatch):
     (tmp_path / "runs").mkdir()
     monkeypatch.setattr(steps, "ROOT", tmp_path)
     for module in (steps, baselines):
-        monkeypatch.setattr(module, "RUNS", tmp_path / "runs")
+        monkeypatch.setattr(module, "RUNS_FOLDER", tmp_path / "runs")
     monkeypatch.setattr(nights, "code", lambda: ("abc1234", ""))
     monkeypatch.setattr(nights, "KNOWN", tmp_path / "known.yaml")
     monkeypatch.setenv("CHAOSBLINK_SUBJECT", "2.4.1")

@@ -140,7 +140,9 @@ def test_patronis_start_timeout_counts_only_if_it_outlives_a_kill(spared, fault,
 
 def test_a_wait_that_outlasts_the_fault_is_named():
     held = {"leader": 0, "undone": 20, "settings": {"held_until": T0 + 20 * SECOND}}
-    assert "300 s to start it again (`primary_start_timeout`)" in said(waits=patroni_waits("{}", spared=True), **held)
+    assert "300 s to start it again (`primary_start_timeout`)" in said(
+        waits=patroni_waits("{}", patroni_survives_kill=True), **held
+    )
     assert "`" not in said(waits=patroni_waits("{}"), **held)
 
 

@@ -14,14 +14,13 @@ from chaosblink.report.progress import ProgressDisplay
 
 RUN = """
 from chaosblink.recording.verdicts import Measured, Verdict
-from chaosblink.report.console import RoundLine
-from chaosblink.report.terminal import Terminal
+from chaosblink.report.progress import ProgressDisplay, RoundLine
 
 def verdict(sentence, word, why=""):
     about = ["vault-leader-kill", "an-id", sentence, "vault", 8000, None, "ms"]
     return Verdict(*about, Measured([2642.3], median=2642.3, max=2642.3, n=1), word, why, [], "")
 
-terminal = Terminal()
+terminal = ProgressDisplay()
 terminal.expect([("vault-leader-kill", 50)] * 2)
 terminal.show("seed 7, 2 rounds")
 terminal.show(RoundLine("vault-leader-kill: round 1 of 2"))

@@ -77,7 +77,7 @@ def exit_codes(folder, sound, looser, quick):
             with circumstances.editing(folder) as stored:
                 stored.known = KNOWN[known]
             if compared:
-                baseline.judge(folder, figures)
+                baseline.fail_if_worse(folder, figures)
             first = decide(folder)
             yield (known, mode, compared, bool(asked), "once"), first.code
             if first.code == EXIT_BROKEN:

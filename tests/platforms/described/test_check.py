@@ -98,7 +98,7 @@ def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
         await path.close()
 
     asyncio.run(write())
-    assert (attempt.server, redis_ha[0].dbsize(), len(told.of("redis"))) == ("cache-0", 2, 1)
+    assert (attempt.server, redis_ha[0].dbsize(), len(told.instances_of("redis"))) == ("cache-0", 2, 1)
     assert (scratch.remove_data(target, [told]), redis_ha[0].dbsize()) == ([], 0)
 
 
