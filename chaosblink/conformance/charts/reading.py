@@ -20,7 +20,7 @@ from pathlib import Path
 
 from chaosblink import components
 from chaosblink.components.rules import Unexamined
-from chaosblink.conformance.charts import documents, failover_rules, manifest_files, objects, start_rules, values
+from chaosblink.conformance.charts import documents, failover_rules, manifest_files, objects, start_rules, value_rules
 from chaosblink.conformance.charts.chart_files import ChartFiles
 from chaosblink.conformance.charts.documents import Manifests
 from chaosblink.conformance.charts.fix_places import FixLocator
@@ -40,6 +40,7 @@ from chaosblink.conformance.charts.rules import (
     product_modules,
 )
 from chaosblink.conformance.charts.value_places import SET_OPTION, ValuePlaces
+from chaosblink.conformance.charts.values import Values
 from chaosblink.conformance.rule_catalog import rules_of
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.file_schema import RULES_OFF
@@ -81,7 +82,7 @@ def _is_all_read(manifests: Manifests) -> ChartFindings:
 
 def every_rule() -> list[ChartRule]:
     """Return the rules in the order of their questions."""
-    return [_renders, _is_all_read, *_object_rules(), values.unread, values.unread_addresses]
+    return [_renders, _is_all_read, *_object_rules(), value_rules.unread, value_rules.unread_addresses]
 
 
 def _object_rules() -> list[ChartRule]:
@@ -106,7 +107,7 @@ def read_chart(
     with _judged(chart, off, beside=()) as (reading, renderer, release, locator):
         if not release or not with_values:
             return reading
-        if show_first_answers and values.unread.name not in off:
+        if show_first_answers and value_rules.unread.name not in off:
             show_first_answers(reading.first_answers())
             reading = replace(reading, first_answers_were_shown=True)
         value_results = _apply_value_rules(renderer, release, locator.values, off)
@@ -219,10 +220,10 @@ def _apply_value_rules(
     renderer: Renderer, release: ChartRelease, places: ValuePlaces | None, off: Mapping[str, str]
 ) -> list[ChartResult | None]:
     """Apply both rules about values. Turning off the first turns off both, so that no further render is needed."""
-    if reason := off.get(values.unread.name):
-        off = {values.unread_addresses.name: reason, **off}
-    subject = None if reason else values.Values(renderer, release, places or ValuePlaces(renderer))
-    return [rule.apply(subject, off) for rule in (values.unread, values.unread_addresses)]
+    if reason := off.get(value_rules.unread.name):
+        off = {value_rules.unread_addresses.name: reason, **off}
+    subject = None if reason else Values(renderer, release, places or ValuePlaces(renderer))
+    return [rule.apply(subject, off) for rule in (value_rules.unread, value_rules.unread_addresses)]
 
 
 def _release_of(rendered: list[objects.Object], namespace: str) -> ChartRelease:
