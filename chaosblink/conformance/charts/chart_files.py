@@ -58,13 +58,21 @@ class ChartFiles:
         return "\n".join(map(self.text, self._template_names))
 
     @cached_property
+    def _single_templates(self) -> list[str]:
+        return [text for name in self._template_names for text in re.split(r"\{\{-? *define ", self.text(name))]
+
+    @cached_property
     def _template_names(self) -> list[str]:
         return [name for name in self.files if re.match("templates/(?!NOTES.txt)", name)]
 
     def templates_that_name(self, key: tuple[str, ...]) -> list[str]:
-        """Return the texts of its own and its sub-charts' templates that spell a whole key, as in `.Values.db.size`."""
-        spelt = re.compile(re.escape(f".Values.{'.'.join(key)}".encode()) + rb"(?![\w.])")
-        own = [self.text(name) for name in self._template_names if spelt.search(self.files[name])]
+        """Return the texts of its own and its sub-charts' templates that spell a whole key, as in `.Values.db.size`.
+
+        Each `define` in a file counts as a template of its own.
+        """
+        spelt = f".Values.{'.'.join(key)}"
+        whole_key = re.compile(re.escape(spelt) + r"(?![\w.])")
+        own = [text for text in self._single_templates if spelt in text and whole_key.search(text)]
         if key[0] == "global":
             return own + [text for chart in self.children.values() for text in chart.templates_that_name(key)]
         if len(key) > 1 and key[0] in self.children:

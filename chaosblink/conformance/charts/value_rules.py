@@ -43,6 +43,7 @@ def unread(values: Values) -> ChartFindings:
             groups.setdefault((values.places[key].file, *_mistake_in(key, values)), []).append(key)
         order = sorted(groups.items(), key=lambda group: not group[0][2])  # those with a likely key come first
         yield from (Violation(_finding_text(values, old, new, keys)) for (_, old, new), keys in order)
+        yield from (Unexamined(f"the value {'.'.join(key)}, {why}") for key, why in values.excused.items())
         if untried := values.untried_count:
             yield Undecided(f"{untried} values were not tried within the limit of {MOST_RENDERS} renders")
             yield Unexamined(f"the effect of {untried} values")

@@ -25,6 +25,10 @@ from chaosblink.conformance.charts.similar_keys import KeysByName, likeness, up_
 from chaosblink.conformance.charts.value_places import ValuePlaces
 
 _EMPTY: tuple[Any, ...] = (None, "", [], {})
+_UNPREDICTABLE = re.compile(
+    r"\{\{[^}]*?(?<![\w.$\"])(lookup|rand[A-Z]\w*|gen(CA|\w*Cert|PrivateKey)\w*|htpasswd|bcrypt|encryptAES|uuidv4)\b"
+)
+"""A template's call of a function whose result on a cluster no render predicts."""
 _TRIED = 3
 """How many similar keys are tried for an effect."""
 
@@ -101,7 +105,19 @@ class Values:
     @cached_property
     def ineffective(self) -> list[Key]:
         """The keys that change nothing, in the order in which they are written."""
-        return [key for key in self.written if key in self._no_effect.proven]
+        return [key for key in self.written if key in self._no_effect.proven and key not in self.excused]
+
+    @cached_property
+    def excused(self) -> dict[Key, str]:
+        """The keys that change nothing here, although their wish may be met. Each has a clause that says why."""
+        excuses = {}
+        for key in (key for key in self.written if key in self._no_effect.proven):
+            templates = self._chart.templates_that_name(key)
+            if templates and self.written[key] is False:
+                excuses[key] = "which turns off what is off already"
+            elif any(map(_UNPREDICTABLE.search, templates)):
+                excuses[key] = "whose template asks the cluster or makes random text"
+        return excuses
 
     @property
     def untried_count(self) -> int:

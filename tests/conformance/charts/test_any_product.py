@@ -291,3 +291,26 @@ def test_an_emoji_does_not_keep_the_values_from_being_tried(ask, tmp_path: Path)
     (file := tmp_path / "mine.yaml").write_text('note: "\U0001f680 \\x85\\x7f"\nnot: 1', encoding="utf-8")
     answer = ask("--chart", chart(tmp_path, OBJECT % "a" + "# {{ b64enc .Values.note }}"), "-f", file)
     assert answer.broken["values-unread"]["findings"] == [f"{file}:2: not has no effect"]
+
+
+@needs_helm
+@pytest.mark.parametrize(
+    ("template", "settings", "why"),
+    [
+        (
+            "{{ if .Values.ha }}ha{{ else if .Values.x }}single{{ end }}",
+            "ha=true,x=false",
+            "which turns off what is off already",
+        ),
+        (
+            '{{ if lookup "v1" "Secret" "a" "b" }}{{ .Values.x }}{{ end }}',
+            "x=kept",
+            "whose template asks the cluster or makes random text",
+        ),
+        ("{{ randAlphaNum (int .Values.x) }}", "x=32", "whose template asks the cluster or makes random text"),
+    ],
+)
+def test_a_value_whose_wish_may_be_met_is_only_mentioned(ask, tmp_path: Path, template, settings, why) -> None:
+    answer = ask("--chart", chart(tmp_path, f"{OBJECT % 'a'}# {template}", "x: true"), "--set", f"{settings},z=false")
+    assert answer.broken["values-unread"]["findings"] == ["--set: z has no effect"]
+    assert answer.stored["not_examined"] == [f"the value x, {why}"]
