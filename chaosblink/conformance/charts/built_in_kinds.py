@@ -36,3 +36,9 @@ def is_misspelt(group: str, kind: str) -> bool:
     if kind in KINDS:
         return False
     return "." not in group or (group.endswith(".k8s.io") and kind.lower() in _IN_LOWER_CASE)
+
+
+def is_add_on(api: str) -> bool:
+    """Return whether an API, such as `cert-manager.io/v1`, exists only after something has installed it."""
+    group = api.partition("/")[0]
+    return "." in group and not any(known.startswith(f"{group}/") for known in _KINDS_BY_API_VERSION)

@@ -14,11 +14,16 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from chaosblink.conformance.charts.built_in_kinds import is_add_on
 from chaosblink.conformance.charts.objects import mapping_at, mappings_at, merged, text_at
 from chaosblink.system.yaml_files import kubernetes_documents
 
 _WANTED = re.compile(r"(^|/)(Chart\.yaml|values\.yaml|values\.schema\.json|templates/.*|charts/[^/]*\.tgz)$")
 """The files that we read; all others are skipped."""
+_ASKED_API = re.compile(r'''(?:APIVersions\.Has|apiVersions\.has" \(dict "version") +"([\w./-]+)"''')
+"""How a template asks whether the cluster has an API: directly, or through Bitnami's library."""
+_OPENSHIFT = "security.openshift.io"
+"""Charts ask for this API to recognize OpenShift, and then change every pod. They never need it."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -78,6 +83,12 @@ class ChartFiles:
         if len(key) > 1 and key[0] in self.children:
             return own + self.children[key[0]].templates_that_name(key[1:])
         return own
+
+    @property
+    def add_on_apis(self) -> list[str]:
+        """The APIs of add-ons for which its own or its sub-charts' templates ask, such as `cert-manager.io/v1`."""
+        own = {api for api in _ASKED_API.findall(self.templates) if is_add_on(api) and not api.startswith(_OPENSHIFT)}
+        return sorted(own.union(*(chart.add_on_apis for chart in self.children.values())))
 
     @property
     def wording(self) -> str:

@@ -14,7 +14,7 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import takewhile
 from typing import Any, NamedTuple
@@ -43,8 +43,9 @@ class NoEffect(NamedTuple):
 class Prober:
     """Compares renders with the unchanged one, except in lines that differ each time, such as random passwords."""
 
-    def __init__(self, renderer: Renderer, given: dict[str, Any]) -> None:
-        """`given` are the user's values, to which each change is applied."""
+    def __init__(self, renderer: Renderer, given: dict[str, Any], more_apis: Sequence[str] = ()) -> None:
+        """`given` are the user's values, to which each change is applied. The cluster seems to have `more_apis`."""
+        self._more_apis = more_apis
         self._renderer = renderer
         self._given = given
         self.renders = 0
@@ -75,7 +76,7 @@ class Prober:
             values = self._given
             for key, value in changes.items():
                 values = merged(values, nested(key, value))
-            return self._renderer.with_values(values)
+            return self._renderer.with_values(values, self._more_apis)
 
         self.renders += len(change_sets)
         with ThreadPoolExecutor(min(4, os.cpu_count() or 1)) as pool:
@@ -86,6 +87,10 @@ class Prober:
         if len(lines) != self._line_count:
             return False
         return all(self._is_same_line(line, lines[index]) for index, line in self._stable_lines.items())
+
+    def differs_with_apis(self, apis: Sequence[str]) -> bool:
+        """Return whether the chart renders something else on a cluster with these further APIs."""
+        return bool(apis) and not self._is_unchanged(self._renderer.with_values(self._given, apis))
 
     def _marks_in(self, manifests: str | None) -> set[str]:
         """Return the marks that prove an effect.

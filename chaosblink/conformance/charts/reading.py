@@ -32,6 +32,7 @@ from chaosblink.conformance.charts.rules import (
     ChartFindings,
     ChartRelease,
     ChartRule,
+    Expected,
     Locate,
     Undecided,
     Violation,
@@ -64,6 +65,7 @@ def _renders(renders: Renders) -> ChartFindings:
     yield from map(Violation, renders.errors)
     if renders.succeeded:
         yield HOLDS
+    yield from (Expected(f"the API {api}") for api in renders.assumed_apis)
     if renders.skipped_schema:
         yield Unexamined("whether the values fit the chart's schema, which refers to a URL that does not answer")
 
@@ -153,7 +155,8 @@ def _judged(
             with_those = _release_of([*manifests.objects, *beside], chart.namespace)
             together = _apply_object_rules(with_those, off, locator.places)
             results = [both if _is_obstacle(alone) else alone for alone, both in zip(results, together, strict=True)]
-        renders = Renders(succeeded=1, skipped_schema=renderer.skipped_schema)
+        renders = Renders()
+        renders.add_success(renderer)
         results = [_renders.apply(renders, {}), _is_all_read.apply(manifests, off), *results]
         yield _completed(blank, results, release), renderer, release, locator
 

@@ -16,11 +16,12 @@ import shutil
 import sys
 import tarfile
 import tempfile
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from chaosblink.conformance.charts import helm_errors
+from chaosblink.conformance.charts import built_in_kinds, helm_errors
 from chaosblink.conformance.charts.chart_files import ChartFiles
 from chaosblink.conformance.charts.input_limits import read_limited
 from chaosblink.conformance.charts.objects import (
@@ -133,6 +134,8 @@ class Renderer:
         """The chart on this machine."""
         self.skipped_schema = False
         """Whether the values were not checked, because the chart's schema refers to a URL that does not answer."""
+        self.assumed_apis: list[str] = []
+        """The APIs of add-ons that we pretend the cluster has, because the chart does not render without them."""
 
     def _add_values_file(self, index: int, name: str) -> str:
         """Add a values file to `given`, and return the path of a private copy."""
@@ -181,9 +184,14 @@ class Renderer:
             self.skipped_schema = True
             self.skip_schema()
             done = self._template(*self._set_options())
-        if done.returncode:
-            raise self._failure(done.stderr)
-        return done.stdout
+        if not done.returncode:
+            return done.stdout
+        if helm_errors.TEMPLATE.search(done.stderr) and (apis := ChartFiles.read(self.path).add_on_apis):
+            done = self._template(*self._set_options(), more_apis=apis)
+            if not done.returncode:
+                self.assumed_apis = apis
+                return done.stdout
+        raise self._failure(done.stderr)
 
     def archive(self) -> bytes:
         """Return the chart as Helm packages it: without ignored files, and with its sub-charts unpacked."""
@@ -197,9 +205,9 @@ class Renderer:
         if not self._options and "--skip-schema-validation" in self._run("template", "--help").stdout:
             self._options.append("--skip-schema-validation")
 
-    def with_values(self, values: dict[str, Any]) -> str | None:
+    def with_values(self, values: dict[str, Any], more_apis: Sequence[str] = ()) -> str | None:
         """Return the manifests with these values instead of `--set`, or None if they do not render."""
-        done = self._template("--values=-", given=_as_json(values))
+        done = self._template("--values=-", given=_as_json(values), more_apis=more_apis)
         return None if done.returncode else done.stdout
 
     def as_helm_reads(self) -> dict[str, Any]:
@@ -235,8 +243,10 @@ class Renderer:
     def _set_options(self) -> list[str]:
         return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]
 
-    def _template(self, *more: str, given: str = "") -> Result:
-        where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES_VERSION}"
+    def _template(self, *more: str, given: str = "", more_apis: Sequence[str] = ()) -> Result:
+        # Without a cluster, Helm knows the built-in API groups, but not their kinds.
+        apis = ",".join([*built_in_kinds.WITH_API_VERSIONS, *self.assumed_apis, *more_apis])
+        where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES_VERSION}", f"--api-versions={apis}"
         words = [*where, *self._options, *self._files, *more, "--", self.chart.release, str(self.path)]
         # Helm ends within a second, and collects garbage for a fifth of that time unless its heap may grow fivefold.
         return self._run("template", *words, given=given, GOGC="400")

@@ -89,16 +89,28 @@ class Values:
 
     @cached_property
     def _no_effect(self) -> NoEffect:
-        """The values that can be both changed and deleted without changing the render."""
-        changes = {key: marked_change(value, serial) for serial, (key, value) in enumerate(self.written.items())}
-        when_changed = self.prober.find_ineffective(changes, self._first_groups(changes))
+        """The values without an effect, whether or not the cluster has the add-ons for which the templates ask."""
+        without_add_ons = self._find_no_effect(self.prober, list(self.written))
+        apis = [api for api in self._chart.add_on_apis if api not in self._renderer.assumed_apis]
+        if not without_add_ons.proven or not self.prober.differs_with_apis(apis):
+            return without_add_ons
+        prober = Prober(self._renderer, self._given, more_apis=apis)
+        if not prober.is_repeatable:  # the chart does not work on such a cluster
+            return without_add_ons
+        with_add_ons = self._find_no_effect(prober, [key for key in self.written if key in without_add_ons.proven])
+        return NoEffect(with_add_ons.proven, without_add_ons.untried | with_add_ons.untried)
+
+    def _find_no_effect(self, prober: Prober, keys: list[Key]) -> NoEffect:
+        """Find the keys that can be both changed and deleted without changing the render."""
+        changes = {key: marked_change(self.written[key], serial) for serial, key in enumerate(keys)}
+        when_changed = prober.find_ineffective(changes, self._first_groups(changes))
         # A template may only compare a value or ask whether it is set, so deleting it must have no effect either.
-        deletions = {key: self.defaults.get(key) for key in changes if key in when_changed.proven}
-        when_deleted = self.prober.find_ineffective(deletions, [list(deletions)])
+        deletions = {key: self.defaults.get(key) for key in keys if key in when_changed.proven}
+        when_deleted = prober.find_ineffective(deletions, [list(deletions)])
         deletable = {key: value for key, value in deletions.items() if key in when_deleted.proven}
-        backups = self.prober.find_effective_together(deletable)
+        backups = prober.find_effective_together(deletable)
         untried = when_changed.untried | when_deleted.untried
-        if self.prober.renders >= MOST_RENDERS:  # that search was cut short, so its keys are not proven
+        if prober.renders >= MOST_RENDERS:  # that search was cut short, so its keys are not proven
             untried |= backups
         return NoEffect(when_deleted.proven - backups, untried)
 

@@ -314,3 +314,21 @@ def test_a_value_whose_wish_may_be_met_is_only_mentioned(ask, tmp_path: Path, te
     answer = ask("--chart", chart(tmp_path, f"{OBJECT % 'a'}# {template}", "x: true"), "--set", f"{settings},z=false")
     assert answer.broken["values-unread"]["findings"] == ["--set: z has no effect"]
     assert answer.stored["not_examined"] == [f"the value x, {why}"]
+
+
+@needs_helm
+@pytest.mark.parametrize(
+    ("api", "expected"), [("policy/v1/PodDisruptionBudget", []), ("cert-manager.io/v1", ["the API cert-manager.io/v1"])]
+)
+def test_a_chart_may_insist_on_an_api(ask, tmp_path: Path, api: str, expected: list[str]) -> None:
+    template = '{{ if not (.Capabilities.APIVersions.Has "%s") }}{{ fail "install it" }}{{ end }}' % api  # noqa: UP031
+    answer = ask("--chart", chart(tmp_path, OBJECT % "a" + template))
+    assert (answer.broken, answer.stored["expected"]) == ({}, expected)
+
+
+@needs_helm
+def test_a_value_may_have_its_effect_with_or_without_an_add_on(ask, tmp_path: Path) -> None:
+    template = '# {{ if .Capabilities.APIVersions.Has "monitoring.coreos.com/v1" }}'
+    template += "{{ .Values.monitor }}{{ else }}{{ .Values.annotation }}{{ end }}"
+    answer = ask("--chart", chart(tmp_path, OBJECT % "a" + template), "--set", "monitor=a,annotation=b,neither=c")
+    assert answer.broken["values-unread"]["findings"] == ["--set: neither has no effect"]

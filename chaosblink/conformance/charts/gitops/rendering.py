@@ -32,6 +32,13 @@ class Renders:
     """A line for each chart whose templates fail with its values."""
     skipped_schema: bool = False
     """Whether values were not checked, because a chart's schema refers to a URL that does not answer."""
+    assumed_apis: list[str] = field(default_factory=list)
+    """The APIs of add-ons without which a chart does not render."""
+
+    def add_success(self, renderer: Renderer) -> None:
+        self.succeeded += 1
+        self.skipped_schema |= renderer.skipped_schema
+        self.assumed_apis += renderer.assumed_apis
 
 
 def render_declared_charts(given: Manifests, namespace: str) -> tuple[Manifests, Renders]:
@@ -68,7 +75,6 @@ def _render_charts_of(resource: Object, index: Release, renders: Renders) -> Man
     manifests = Manifests(unexamined=[f"whether the values of the {resource} have an effect"])
     for declared in charts:
         manifests.add(_render(declared, renders))
-    renders.succeeded += len(charts)
     return manifests
 
 
@@ -87,7 +93,7 @@ def _render(declared: DeclaredChart, renders: Renders) -> Manifests:
             for name in inline_files:
                 message = message.replace(name, "the text of its values")
             raise CannotRenderError(f"of this error: {message}") from None
-    renders.skipped_schema |= renderer.skipped_schema
+    renders.add_success(renderer)
     for resource in manifests.objects:
         resource.written_namespace = resource.written_namespace or chart.namespace
     return manifests
