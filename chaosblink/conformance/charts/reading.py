@@ -213,7 +213,7 @@ def rules_off(file: Path) -> dict[str, str]:
         rule.name for kind in components.platform_file_kinds() for rule in rules_of(components.SERVER_CLASSES[kind])
     ]
     for name in off:
-        if name.partition("/")[0] not in known:  # a setting's name may follow the slash
+        if name.partition("/")[0] not in known:  # the name of an object or a setting may follow the slash
             hint = schemas.did_you_mean(name, known) or "; docs/reference/chart-rules.md lists the rules"
             raise PlatformError(f"{file}: there is no rule {name!r}{hint}")
     return off

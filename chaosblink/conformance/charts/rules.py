@@ -157,6 +157,7 @@ class ChartRule:
             yielded = list(self.check(subject))
         except (AttributeError, LookupError, TypeError, ValueError) as error:  # its message could quote a secret
             return ChartResult(*head, UNKNOWN, f"an object has a form that we do not expect ({type(error).__name__})")
+        yielded = [self._unless_accepted(one, off) if isinstance(one, Violation) else one for one in yielded]
         violations = [one for one in yielded if isinstance(one, Violation)]
         unknown = _distinct(one.why for one in yielded if isinstance(one, Undecided))
         findings = _distinct(violation.why for violation in violations)
@@ -179,6 +180,15 @@ class ChartRule:
             problems=tuple(dict.fromkeys(self._problem(violation, locate) for violation in violations)),
         )
         return result if yielded else None
+
+    def _unless_accepted(self, violation: Violation, off: Mapping[str, str]) -> Violation | Unexamined:
+        """Return only a note if `off` has `RULE/NAME` for an object or a value's key that the violation names."""
+        for entry, reason in off.items():
+            rule, _, name = entry.partition("/")
+            # An object's name follows its kind, and a key follows its place, as in `values.yaml:3: db.size`.
+            if rule == self.name and re.search(rf"(\b[A-Z]\w+|:) {re.escape(name)}(?![\w.-])", violation.why):
+                return Unexamined(f"{entry}, which is turned off ({reason})")
+        return violation
 
     def _problem(self, violation: Violation, locate: Locate | None) -> Problem:
         """Return a violation with its places. The rule's own settings go only with the rule's own fix."""

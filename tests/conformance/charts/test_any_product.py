@@ -332,3 +332,20 @@ def test_a_value_may_have_its_effect_with_or_without_an_add_on(ask, tmp_path: Pa
     template += "{{ .Values.monitor }}{{ else }}{{ .Values.annotation }}{{ end }}"
     answer = ask("--chart", chart(tmp_path, OBJECT % "a" + template), "--set", "monitor=a,annotation=b,neither=c")
     assert answer.broken["values-unread"]["findings"] == ["--set: neither has no effect"]
+
+
+def test_a_rule_can_be_turned_off_for_one_object(ask, tmp_path: Path) -> None:
+    pod = "{apiVersion: v1, kind: Pod, metadata: {name: %s}, spec: {containers: [{volumeMounts: [{name: x}]}]}}"
+    (file := tmp_path / "off.yaml").write_text("rules_off: {chart-volumes/web: A webhook adds it}")
+    answer = ask("--manifests", "-", "--rules-off", file, given=f"{SOUND}---\n{pod % 'web'}\n---\n{pod % 'web-2'}")
+    assert answer.broken["chart-volumes"]["findings"] == ["Pod web-2 mounts the volume x, which it does not define"]
+    answer = ask("--manifests", "-", "--rules-off", file, given=f"{SOUND}---\n{pod % 'web'}")
+    assert answer.code == 0
+    assert answer.stored["not_examined"] == ["chart-volumes/web, which is turned off (A webhook adds it)"]
+
+
+@needs_helm
+def test_one_value_without_an_effect_can_be_accepted(ask, tmp_path: Path) -> None:
+    (file := tmp_path / "off.yaml").write_text("rules_off: {values-unread/team.name: A script reads it}")
+    answer = ask("--chart", chart(tmp_path, OBJECT % "a"), "--set", "team.name=a,typo=b", "--rules-off", file)
+    assert answer.broken["values-unread"]["findings"] == ["--set: typo has no effect"]
