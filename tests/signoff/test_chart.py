@@ -12,6 +12,7 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.conformance.charts import identity, renderer
+from chaosblink.conformance.charts.helm_program import find_or_fetch_helm
 from chaosblink.publish.outputs import judge_and_report
 from tests.support.rendered_page import read
 from tests.support.synthetic_run import build
@@ -113,9 +114,9 @@ def test_verify_objects_to_any_change_that_can_reach_the_cluster(run, at_hand, c
 
 @pytest.mark.usefixtures("at_hand")
 def test_a_packaged_chart_matches_its_folder(run):
-    subprocess.run([renderer.program(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
+    subprocess.run([find_or_fetch_helm(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
     shutil.rmtree("shop/charts/cache")
-    subprocess.run([renderer.program(), "package", "shop"], check=True)
+    subprocess.run([find_or_fetch_helm(), "package", "shop"], check=True)
     for chart in ("shop", "shop-1.2.0.tgz"):
         call(0, "verify", run, "--any-signer", "--chart", chart, "-f", "values.yaml")
     assert "OTHER VALUES" in call(1, "verify", run, "--chart", "shop")
@@ -123,7 +124,7 @@ def test_a_packaged_chart_matches_its_folder(run):
 
 @pytest.mark.usefixtures("at_hand")
 def test_a_sub_chart_beside_its_own_archive_counts():
-    subprocess.run([renderer.program(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
+    subprocess.run([find_or_fetch_helm(), "package", "shop/charts/cache", "-d", "shop/charts"], check=True)
     before = identity.identify(renderer.Chart("shop"))
     write(Path(), {"shop/charts/cache/start.sh": "serve --fast\n"})
     assert identity.identify(renderer.Chart("shop")).files != before.files

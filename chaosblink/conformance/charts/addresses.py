@@ -5,7 +5,7 @@ know the applications, so this is a heuristic: it collects keys and values from 
 and keeps those that look like a host in the cluster.
 
 A *release* is the chart's rendered manifests, and a *workload* is one Deployment, StatefulSet or the like. A *kind* is
-a kind of server that we recognize, such as a database; it is empty for other containers.
+always a kind of server that we recognize, such as a database; it is empty for other containers.
 """
 
 from __future__ import annotations
@@ -16,9 +16,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from difflib import SequenceMatcher
 from pathlib import PurePosixPath
+from typing import NamedTuple
 
 from chaosblink.conformance.charts.objects import Object, as_text, flattened, int_at, mappings_at, texts_at
-from chaosblink.conformance.charts.release import Container, Release, Workload, known_signs
+from chaosblink.conformance.charts.release import Container, Release, Workload
+from chaosblink.conformance.charts.server_kinds import known_signs
 from chaosblink.conformance.charts.similar_names import NameIndex
 from chaosblink.system.text_files import FileError
 from chaosblink.system.yaml_files import kubernetes_documents
@@ -49,7 +51,7 @@ class Address:
     pod: str
     """The pod, if the host names a single one, as in `db-0.db-headless`."""
     port: int
-    kind: str
+    server_kind: str
     """The kind of server that its port, scheme, key or name suggests."""
     scheme: str
     is_alone: bool
@@ -59,24 +61,24 @@ class Address:
         return ".".join(filter(None, (self.pod, self.service, self.namespace)))
 
     @property
-    def setting(self) -> str:
+    def setting_pattern(self) -> str:
         """A pattern for its host or its key, as a template or a value would spell them."""
         return rf"(?:(?<![\w./-])|(?<=//))({re.escape(self.pod or self.service)}|{re.escape(self.key)})(?![\w/-])"
 
-    def found_in(self, release: Release) -> Object | None:
+    def find_service(self, release: Release) -> Object | None:
         """Return the Service that it names, if the release has that."""
         return release.find("Service", self.namespace, self.service)
 
     def servers(self, release: Release) -> list[Container]:
         """Return the server containers that its Service leads to at its port."""
-        service = self.found_in(release)
+        service = self.find_service(release)
         if not service:
             return []
         containers = [
             container
             for workload in release.selected_by(service)
             for container in workload.containers
-            if container.kind
+            if container.server_kind
         ]
         service_ports = [port for port in mappings_at(service.spec, "ports") if int_at(port, "port") == self.port]
         if targets := {as_text(port.get("targetPort", self.port)) for port in service_ports}:
@@ -86,18 +88,16 @@ class Address:
         return [
             container
             for container in containers
-            if container.port == self.port or (not self.port and self.kind in ("", container.kind))
+            if container.port == self.port or (not self.port and self.server_kind in ("", container.server_kind))
         ]
 
 
-def spreads_over(release: Release, service: Object, kind: str) -> int:
+def count_servers_behind(release: Release, service: Object, kind: str) -> int:
     """Return how many servers of a kind a Service leads to whatever their roles; 0 if it follows a role."""
     selector = texts_at(service.spec, "selector").items()
     # A selector for a role needs a label that only running pods get, so the pod template does not match it.
     unfiltered = [workload for workload in release.selected_by(service) if selector <= workload.labels.items()]
-    return sum(
-        workload.replicas for workload in unfiltered if any(container.kind == kind for container in workload.containers)
-    )
+    return sum(workload.replicas for workload in unfiltered if kind in workload.server_kinds)
 
 
 class ServiceFinder:
@@ -112,13 +112,13 @@ class ServiceFinder:
         """Return a Service with the same name but for a prefix, or else the most similar one for such a server."""
         if same_name := self._every.ending_in(address.service):
             return same_name[0]
-        candidates = self._leading_to(address.kind).candidates_for(address.service)
+        candidates = self._leading_to(address.server_kind).candidates_for(address.service)
         return max(candidates, key=lambda one: SequenceMatcher(None, one.name, address.service).ratio(), default=None)
 
     def _leading_to(self, kind: str) -> NameIndex:
         """Return the Services that lead to a kind of server, except the headless ones."""
         if kind not in self._by_server_kind:
-            workloads = {container.workload for container in self._release.of_kind(kind)}
+            workloads = {container.workload for container in self._release.servers_of_kind(kind)}
             self._by_server_kind[kind] = NameIndex(
                 service
                 for service in self._release.every("Service")
@@ -128,20 +128,24 @@ class ServiceFinder:
         return self._by_server_kind[kind]
 
 
-def of_workload(workload: Workload, words: Mapping[str, str]) -> list[Address]:
+def find_in_workload(workload: Workload, patterns_by_kind: Mapping[str, str]) -> list[Address]:
     """Return the addresses in the variables, arguments and configuration files of a workload's containers."""
     found = [
         address
         for container in workload.all_containers
-        for address in in_settings(dict(_settings(container)), workload.release, workload.namespace, words)
+        for address in find_in_settings(
+            dict(_settings(container)), workload.release, workload.namespace, patterns_by_kind
+        )
     ]
     return list(dict.fromkeys(found))
 
 
-def in_settings(settings: dict[str, str], release: Release, home: str, words: Mapping[str, str]) -> Iterator[Address]:
+def find_in_settings(
+    settings: dict[str, str], release: Release, home: str, patterns_by_kind: Mapping[str, str]
+) -> Iterator[Address]:
     """Yield the addresses in the settings of a pod that runs in the namespace `home`.
 
-    `words` has a pattern for each kind of server, which recognizes it in a URL's scheme, a key or a host's name.
+    `patterns_by_kind` recognize each kind of server in a URL's scheme, a key or a host's name.
     """
     kind_by_port = {port: kind for kind, signs in known_signs().items() for port in signs.ports}
     for key, value in settings.items():
@@ -153,12 +157,22 @@ def in_settings(settings: dict[str, str], release: Release, home: str, words: Ma
                 port = int(match[2] or _port_beside(key, settings))
                 # The host's own name is the weakest hint, and counts only without a scheme and a port.
                 hints = scheme, key, "" if scheme or port else host
-                hinted = (kind for hint in hints for kind, pattern in words.items() if re.search(pattern, hint))
+                hinted = (
+                    kind for hint in hints for kind, pattern in patterns_by_kind.items() if re.search(pattern, hint)
+                )
                 kind = kind_by_port.get(port) or next(hinted, "")
                 is_a_destination = scheme or kind or _NAMES_A_HOST.search(key)
-                if is_a_destination and (place := _resolve_host(host, release, home)):
-                    shown_key = key.partition("\0")[2] or key  # without the prefix from `_settings`
-                    yield Address(shown_key, *place, port, kind, scheme, is_alone=len(hosts) == 1)
+                if is_a_destination and (target := _resolve_host(host, release, home)):
+                    yield Address(
+                        key=key.partition("\0")[2] or key,  # without the prefix from `_settings`
+                        service=target.service,
+                        namespace=target.namespace,
+                        pod=target.pod,
+                        port=port,
+                        server_kind=kind,
+                        scheme=scheme,
+                        is_alone=len(hosts) == 1,
+                    )
 
 
 def _port_beside(host_key: str, settings: dict[str, str]) -> int:
@@ -185,19 +199,25 @@ def _host_lists(key: str, value: str) -> list[tuple[str, list[str]]]:
     return [("", hosts)] if _NAMES_A_HOST.search(key) or all(":" in one for one in hosts) else []
 
 
-def _resolve_host(host: str, release: Release, home: str) -> tuple[str, str, str] | None:
+class _HostInCluster(NamedTuple):
+    service: str
+    namespace: str
+    pod: str = ""
+
+
+def _resolve_host(host: str, release: Release, home: str) -> _HostInCluster | None:
     """Return the Service, the namespace and the pod that a host names; None if it is outside the cluster."""
     labels = host.split(".")
     if "svc" in labels[2:4]:  # [POD.]SERVICE.NAMESPACE.svc...
         *pod, service, namespace = labels[: labels.index("svc", 2)]
-        return service, namespace, "".join(pod)
+        return _HostInCluster(service, namespace, "".join(pod))
     if len(labels) == 1:
-        return None if host in _NO_HOSTS else (host, home, "")
+        return None if host in _NO_HOSTS else _HostInCluster(host, home)
     is_pod_of_service = len(labels) == 2 and release.find("Service", home, labels[1]) and re.search(r"-\d+$", labels[0])
     if is_pod_of_service:  # as in db-0.db-headless
-        return labels[1], home, labels[0]
+        return _HostInCluster(service=labels[1], namespace=home, pod=labels[0])
     if len(labels) <= 3 and labels[-1] in release.namespaces:  # [POD.]SERVICE.NAMESPACE
-        return labels[-2], labels[-1], "".join(labels[:-2])
+        return _HostInCluster(service=labels[-2], namespace=labels[-1], pod="".join(labels[:-2]))
     return None
 
 
@@ -207,7 +227,7 @@ def _settings(container: Container) -> Iterator[tuple[str, str]]:
     One key may occur in several places. So it gets a unique prefix that ends in a zero byte, which is not shown.
     """
     yield from ((name, value.text) for name, value in container.variables.items() if value.text)
-    command = " ".join(container.words)
+    command = " ".join(container.command_line)
     for index, (tool, option, value) in enumerate(_OPTION.findall(command)):
         yield f"{index}\0{option or f'{tool} --host'}", value
     for index, url in enumerate(_URL.finditer(command)):

@@ -18,13 +18,13 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.conformance.charts.chart_files import ChartFiles
-from chaosblink.conformance.charts.helm_errors import TEMPLATE
+from chaosblink.conformance.charts.helm_errors import TEMPLATE_PATH
 from chaosblink.conformance.charts.objects import Object, as_text, flattened, mapping_at, sub_chart_keys
 from chaosblink.conformance.charts.probing import Key
-from chaosblink.conformance.charts.release import Release
+from chaosblink.conformance.charts.release import CUSTOM_RESOURCE_KEY, Release
 from chaosblink.conformance.charts.renderer import Renderer
 from chaosblink.conformance.charts.rules import Violation
-from chaosblink.conformance.charts.value_places import ValuePlaces, dotted
+from chaosblink.conformance.charts.value_places import ValuePlaces, dotted_key
 from chaosblink.instances import PlatformError
 from chaosblink.recording.chart_results import Edit, FixPlace
 
@@ -57,7 +57,7 @@ class FixLocator:
     def _by_name(self) -> dict[str, list[Object]]:
         named: dict[str, list[Object]] = {}
         for resource in self._release.objects:
-            if not mapping_at(resource.data, "operated"):  # an operator's future object is in no file
+            if not mapping_at(resource.data, CUSTOM_RESOURCE_KEY):  # an operator's future object is in no file
                 named.setdefault(str(resource), []).append(resource)
         return named
 
@@ -67,7 +67,7 @@ class FixLocator:
         at_fault = self._objects_at_fault(violation)
         if not (values := self.values):
             # Without the chart, we can name only the keys to set, and the objects or their templates.
-            keys = [FixPlace(Edit.SET, "your values", key=dotted(key)) for key in repair]
+            keys = [FixPlace(Edit.SET, "your values", key=dotted_key(key)) for key in repair]
             holders = [self._holder_of_setting(resource, violation.settings) for resource in at_fault]
             files = [place for holder in holders for place in _places_in_manifests(holder, with_template=not repair)]
             return (*keys, *files)
@@ -78,14 +78,14 @@ class FixLocator:
 
     def _objects_at_fault(self, violation: Violation) -> list[Object]:
         """Return the violation's own object, or else those with the first kind and name that its text mentions."""
-        if violation.at:
-            return [violation.at]
+        if violation.at_fault:
+            return [violation.at_fault]
         named = (self._by_name.get(name) for name in _NAMED_OBJECT.findall(violation.why))
         return next(filter(None, named), [])
 
     def of_render_error(self, violation: Violation) -> tuple[FixPlace, ...]:
         """Return the value that Helm's error names, if any, and the template that fails."""
-        if not (values := self.values) or not (template := TEMPLATE.search(violation.why)):
+        if not (values := self.values) or not (template := TEMPLATE_PATH.search(violation.why)):
             return ()
         source = template[1]
         line = int(template[2].removeprefix(":")) if template[2] else 0
@@ -105,7 +105,7 @@ class FixLocator:
             return [values.place_for((*prefix, *usual))]
         template = [self._template_place(values, resource.source)] if resource.source else []
         if chart.is_packed and prefix:
-            return [FixPlace(Edit.LOOK_UNDER, values.last_file, key=dotted(prefix)), *template]
+            return [FixPlace(Edit.LOOK_UNDER, values.last_file, key=dotted_key(prefix)), *template]
         return template
 
     def _place_of_setting(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> FixPlace | None:
@@ -159,7 +159,7 @@ class FixLocator:
         yield from _texts(resource.data)
         if workload := self._release.workload_of.get(resource):
             for container in workload.all_containers:
-                yield from (container.everything, *container.readable.values())
+                yield from (container.searchable_text, *container.file_texts.values())
 
     def _places_in_template(
         self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]

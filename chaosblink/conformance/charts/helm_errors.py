@@ -12,9 +12,9 @@ from collections.abc import Iterable
 from chaosblink.system.helm import error_line
 from chaosblink.system.secret_patterns import REDACTION_MARK
 
-TEMPLATE = re.compile(r"([\w./@+-]+/templates/[\w./@+-]+\.\w+)(:\d+)?")
+TEMPLATE_PATH = re.compile(r"([\w./@+-]+/templates/[\w./@+-]+\.\w+)(:\d+)?")
 """The path of a template, and its optional line number."""
-_PLACE = re.compile(rf"({TEMPLATE.pattern}[:,]?|(?<=\bline )\d{{1,5}}:)$")
+_PLACE = re.compile(rf"({TEMPLATE_PATH.pattern}[:,]?|(?<=\bline )\d{{1,5}}:)$")
 """A word that only says where the error is."""
 _HELMS_WORDS = re.findall(
     r"\S+",
@@ -42,7 +42,7 @@ def cause(line: str, source: str, values: Iterable[str]) -> str:
     `source` is the text of the chart's templates, and `values` are the user's values, which must not be shown.
     """
     message = re.sub(r'(template|execution for) "(\\.|[^"\\])*"', "template", line)  # `tpl` quotes a whole value
-    places = TEMPLATE.findall(message)
+    places = TEMPLATE_PATH.findall(message)
     if not places:
         return _without_values(message, source, values)
     first, number = places[0]

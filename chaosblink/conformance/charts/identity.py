@@ -80,7 +80,9 @@ def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIden
         if workload.replicas and not workload.is_job
         for container in workload.containers
     ]
-    images = sorted({text_at(container.spec, "image") for container in servers if not container.workload.operated})
+    images = sorted(
+        {text_at(container.spec, "image") for container in servers if not container.workload.custom_resource}
+    )
     name = text_at(described, "name")
     version = text_at(described, "version")
     signed = signed or {}
@@ -149,8 +151,8 @@ def _values_of(renderer: Renderer) -> list[Any]:
 
     Only the empty ones come from the files, because some versions of Helm do not print those.
     """
-    empty = [pair for pair in objects.flattened(renderer.as_helm_reads()) if pair[1] in (None, {})]
-    others = [pair for pair in objects.flattened(renderer.printed_values()) if pair[1] not in (None, {})]
+    empty = [pair for pair in objects.flattened(renderer.user_values()) if pair[1] in (None, {})]
+    others = [pair for pair in objects.flattened(renderer.values_as_helm_parses()) if pair[1] not in (None, {})]
     return sorted(empty + others, key=lambda pair: pair[0])
 
 

@@ -125,7 +125,7 @@ class Object:
         return self.source.partition("/templates/")[0]
 
     @property
-    def release(self) -> str:
+    def outermost_chart(self) -> str:
         """The name of its outermost chart."""
         return self.source.partition("/")[0]
 

@@ -76,7 +76,7 @@ class Prober:
             values = self._given
             for key, value in changes.items():
                 values = merged(values, nested(key, value))
-            return self._renderer.with_values(values, self._more_apis)
+            return self._renderer.render_with_values(values, self._more_apis)
 
         self.renders += len(change_sets)
         with ThreadPoolExecutor(min(4, os.cpu_count() or 1)) as pool:
@@ -90,7 +90,7 @@ class Prober:
 
     def differs_with_apis(self, apis: Sequence[str]) -> bool:
         """Return whether the chart renders something else on a cluster with these further APIs."""
-        return bool(apis) and not self._is_unchanged(self._renderer.with_values(self._given, apis))
+        return bool(apis) and not self._is_unchanged(self._renderer.render_with_values(self._given, apis))
 
     def _marks_in(self, manifests: str | None) -> set[str]:
         """Return the marks that prove an effect.

@@ -20,7 +20,15 @@ from pathlib import Path
 
 from chaosblink import components
 from chaosblink.components.rules import Unexamined
-from chaosblink.conformance.charts import documents, failover_rules, manifest_files, objects, start_rules, value_rules
+from chaosblink.conformance.charts import (
+    documents,
+    failover_rules,
+    manifest_files,
+    network_policy_rule,
+    objects,
+    start_rules,
+    value_rules,
+)
 from chaosblink.conformance.charts.chart_files import ChartFiles
 from chaosblink.conformance.charts.documents import Manifests
 from chaosblink.conformance.charts.fix_places import FixLocator
@@ -37,11 +45,11 @@ from chaosblink.conformance.charts.rules import (
     Undecided,
     Violation,
     chart_rule,
-    leader_kill_of,
+    leader_kill_experiment,
     product_modules,
 )
 from chaosblink.conformance.charts.value_places import SET_OPTION, ValuePlaces
-from chaosblink.conformance.charts.values import Values
+from chaosblink.conformance.charts.values import ValueSearch
 from chaosblink.conformance.rule_catalog import rules_of
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.file_schema import RULES_OFF
@@ -89,7 +97,7 @@ def every_rule() -> list[ChartRule]:
 
 def _object_rules() -> list[ChartRule]:
     """Return the rules that need only the objects: first those about the start, then those about a failover."""
-    modules = start_rules, *product_modules(), failover_rules
+    modules = start_rules, *product_modules(), failover_rules, network_policy_rule
     by_name = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
     return sorted(by_name.values(), key=lambda rule: rule.question != WILL_IT_START)
 
@@ -196,9 +204,9 @@ def _charts_behind(release: ChartRelease) -> list[str]:
     versions: dict[str, str] = {}
     for resource in (one for one in release.objects if one.source):
         label = objects.text_at(resource.data, "metadata", "labels", "helm.sh/chart")
-        is_its_own = resource.chart == resource.release and label.startswith(f"{resource.release}-")
-        version = label.removeprefix(f"{resource.release}-") if is_its_own else ""
-        versions[resource.release] = versions.get(resource.release) or version
+        is_its_own = resource.chart == resource.outermost_chart and label.startswith(f"{resource.outermost_chart}-")
+        version = label.removeprefix(f"{resource.outermost_chart}-") if is_its_own else ""
+        versions[resource.outermost_chart] = versions.get(resource.outermost_chart) or version
     return [f"{name} {version}".strip() for name, version in versions.items()]
 
 
@@ -225,7 +233,7 @@ def _apply_value_rules(
     """Apply both rules about values. Turning off the first turns off both, so that no further render is needed."""
     if reason := off.get(value_rules.unread.name):
         off = {value_rules.unread_addresses.name: reason, **off}
-    subject = None if reason else Values(renderer, release, places or ValuePlaces(renderer))
+    subject = None if reason else ValueSearch(renderer, release, places or ValuePlaces(renderer))
     return [rule.apply(subject, off) for rule in (value_rules.unread, value_rules.unread_addresses)]
 
 
@@ -273,6 +281,6 @@ def _completed(
         blank,
         results=[result for result in results if result],
         servers=[str(workload) for workload in workloads],
-        proof=" ".join(dict.fromkeys(filter(None, map(leader_kill_of, workloads)))),
+        proof=" ".join(dict.fromkeys(filter(None, map(leader_kill_experiment, workloads)))),
         seconds=(datetime.datetime.now().astimezone() - blank.began).total_seconds(),
     )

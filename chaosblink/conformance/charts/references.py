@@ -7,6 +7,7 @@ mapping with the object's name, and perhaps a `key`, `items` or `optional`.
 from __future__ import annotations
 
 import base64
+from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from chaosblink.conformance.charts.objects import (
@@ -59,6 +60,27 @@ def source_name(source: dict[str, Any]) -> str:
     return text_at(source, "secretName") or text_at(source, "name")
 
 
-def required_references(kind: str, source: dict[str, Any], keys: list[str]) -> list[Reference]:
+def references_of_pod(pod: dict[str, Any], volumes_by_name: Mapping[str, Any]) -> Iterator[Reference]:
+    """Yield the objects without which a pod does not start. `pod` is its `spec`."""
+    containers = [*mappings_at(pod, "initContainers"), *mappings_at(pod, "containers")]
+    if (account := text_at(pod, "serviceAccountName")) not in ("", "default"):
+        yield Reference("ServiceAccount", account)
+    mounted = {text_at(mount, "name") for container in containers for mount in mappings_at(container, "volumeMounts")}
+    for name, volume in volumes_by_name.items():
+        if claim := text_at(volume, "persistentVolumeClaim", "claimName"):
+            yield Reference("PersistentVolumeClaim", claim)
+        if name in mounted:
+            for kind, source in mounted_sources(volume):
+                yield from _required(kind, source, keys=[text_at(item, "key") for item in mappings_at(source, "items")])
+    for container in containers:
+        for variable in mappings_at(container, "env"):
+            for kind, source in sources_in(mapping_at(variable, "valueFrom"), "KeyRef"):
+                yield from _required(kind, source, keys=[text_at(source, "key")])
+        for loaded in mappings_at(container, "envFrom"):
+            for kind, source in sources_in(loaded, "Ref"):
+                yield from _required(kind, source, keys=[])
+
+
+def _required(kind: str, source: dict[str, Any], keys: list[str]) -> list[Reference]:
     """Return a reference for each key that a pod needs from a source; none if that is optional."""
     return [] if source.get("optional") else [Reference(kind, source_name(source), key) for key in keys or [""]]

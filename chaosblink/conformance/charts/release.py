@@ -1,7 +1,7 @@
 """Models what a chart would install, from its rendered manifests alone. The chart rules ask this model.
 
 A `Release` has all objects. Each Deployment, StatefulSet or Job is a `Workload`, which has `Container`s. A container
-knows its variables and files as far as the manifests hold them, and its `kind`: the product whose server it runs.
+knows its variables and files as far as the manifests hold them. It is a *server* if it runs a product that we know.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import cache, cached_property
+from functools import cached_property
 from pathlib import PurePosixPath
 from typing import Any
 
@@ -34,16 +34,17 @@ from chaosblink.conformance.charts.references import (
     CONFIG_MAP,
     Reference,
     mounted_sources,
-    required_references,
+    references_of_pod,
     source_name,
     sources_in,
 )
-from chaosblink.discovery.recognition import server_kind, signs_by_kind
+from chaosblink.conformance.charts.server_kinds import known_signs, recognize_server
 
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "Job", "CronJob", "Pod")
+CUSTOM_RESOURCE_KEY = "operated"
+"""In a manifest that we make up for an operator's future pods, this key holds the operator's custom resource."""
 _DISKS = ("persistentVolumeClaim", "hostPath", "nfs", "csi")
 """The types of volume that outlive a pod."""
-known_signs = cache(signs_by_kind)
 
 
 def _is_test(resource: Object) -> bool:
@@ -78,10 +79,10 @@ class Release:
         """Give each object a default namespace: the given one, or else the one that most objects of its chart name."""
         named: dict[str, Counter[str]] = defaultdict(Counter)
         for resource in (resource for resource in self.objects if resource.written_namespace):
-            named[resource.release][resource.written_namespace] += 1
+            named[resource.outermost_chart][resource.written_namespace] += 1
         usual = {release: counts.most_common(1)[0][0] for release, counts in named.items()}
         for resource in self.objects:
-            resource.default_namespace = namespace or usual.get(resource.release, "default")
+            resource.default_namespace = namespace or usual.get(resource.outermost_chart, "default")
 
     def every(self, kind: str) -> list[Object]:
         return self._by_kind.get(kind, [])
@@ -99,7 +100,9 @@ class Release:
             labels = texts_at(selector, "matchLabels")
             # An empty selector means no pod in a Service, and every pod elsewhere.
             candidates = [] if is_service and not labels else self._by_label.candidates(resource.namespace, labels)
-            self._selected[resource] = [one for one in candidates if one.may_match(selector, with_role=is_service)]
+            self._selected[resource] = [
+                one for one in candidates if one.may_be_selected_by(selector, with_role=is_service)
+            ]
         return self._selected[resource]
 
     def selecting(self, workload: Workload, kind: str) -> list[Object]:
@@ -125,18 +128,18 @@ class Release:
             for workload in self.workloads
             if not workload.is_job
             for container in workload.containers
-            if container.kind
+            if container.server_kind
         ]
 
     @cached_property
     def _servers_by_kind(self) -> dict[str, list[Container]]:
         by_kind = defaultdict(list)
         for container in self.servers:
-            by_kind[container.kind].append(container)
+            by_kind[container.server_kind].append(container)
         return by_kind
 
-    def of_kind(self, kind: str) -> list[Container]:
-        return self._servers_by_kind.get(kind, [])
+    def servers_of_kind(self, server_kind: str) -> list[Container]:
+        return self._servers_by_kind.get(server_kind, [])
 
     @cached_property
     def standalone_servers(self) -> dict[tuple[str, str, str], list[Container]]:
@@ -144,26 +147,29 @@ class Release:
         by_place = defaultdict(list)
         for server in self.servers:
             workload = server.workload
-            if all(other.kind in ("", server.kind) for other in workload.containers):
-                by_place[server.kind, workload.namespace, workload.object.chart].append(server)
+            if workload.server_kinds == {server.server_kind}:
+                by_place[server.server_kind, workload.namespace, workload.object.chart].append(server)
         return dict(by_place)
 
-    def sets(self, kind: str) -> list[list[Container]]:
+    def clusters_of_kind(self, server_kind: str) -> list[list[Container]]:
         """Group the servers of a kind into clusters that were installed together.
 
         A workload is a whole cluster by itself if an operator runs it, or if its pods also hold its failover manager.
         """
         clusters: dict[object, list[Container]] = defaultdict(list)
-        for container in self.of_kind(kind):
+        for container in self.servers_of_kind(server_kind):
             workload = container.workload
-            is_whole = workload.operated or any(other.kind not in ("", kind) for other in workload.containers)
+            is_whole = workload.custom_resource or workload.server_kinds != {server_kind}
             installation = workload.namespace, workload.object.chart, workload.labels.get(INSTANCE_LABEL)
             clusters[workload if is_whole else installation].append(container)
         return list(clusters.values())
 
     @cached_property
-    def custom(self) -> list[Object]:
-        """The custom resources, from which an operator may create further objects."""
+    def custom_resources(self) -> list[Object]:
+        """The custom resources, from which an operator may create further objects.
+
+        Those of Kubernetes' own add-ons and of the Prometheus operator (`coreos.com`) do not count.
+        """
         return [
             resource
             for resource in self.objects
@@ -171,10 +177,10 @@ class Release:
         ]
 
     @cached_property
-    def foreign(self) -> list[Object]:
+    def of_unknown_operators(self) -> list[Object]:
         """The custom resources whose operators we do not know."""
-        known = {Object(workload.operated).group for workload in self.workloads}
-        return [resource for resource in self.custom if resource.group not in known]
+        known = {Object(workload.custom_resource).group for workload in self.workloads}
+        return [resource for resource in self.custom_resources if resource.group not in known]
 
 
 class Workload:
@@ -191,7 +197,7 @@ class Workload:
         self.labels = texts_at(template, "metadata", "labels")
         self.annotations = texts_at(template, "metadata", "annotations")
         self.is_job = owner.kind.endswith("Job") or bool(owner.hooks and owner.kind == "Pod")
-        self.operated = mapping_at(owner.data, "operated")
+        self.custom_resource = mapping_at(owner.data, CUSTOM_RESOURCE_KEY)
         """The operator's own object, if this workload only stands for the pods that the operator will make."""
         self.volumes = {text_at(one, "name"): one for one in mappings_at(self.spec, "volumes")}
         for claim in mappings_at(owner.spec, "volumeClaimTemplates"):
@@ -201,7 +207,12 @@ class Workload:
         self.all_containers = [*self.init_containers, *self.containers]
 
     def __str__(self) -> str:
-        return f"{text_at(self.operated, 'kind') or self.object.kind} {self.name}"
+        return f"{text_at(self.custom_resource, 'kind') or self.object.kind} {self.name}"
+
+    @cached_property
+    def server_kinds(self) -> set[str]:
+        """The kinds of server that its containers run."""
+        return {container.server_kind for container in self.containers if container.server_kind}
 
     @cached_property
     def replicas(self) -> int:
@@ -210,7 +221,7 @@ class Workload:
             return int_at(scaler.spec, "minReplicas", default=1)
         return int_at(self.object.spec, "replicas", default=3 if self.object.kind == "DaemonSet" else 1)
 
-    def may_match(self, selector: dict[str, Any], with_role: bool = False) -> bool:
+    def may_be_selected_by(self, selector: dict[str, Any], with_role: bool = False) -> bool:
         """Return whether a selector can select one of its pods, once they have their numbers and roles.
 
         Outside a Service, a plain `role` usually tells applications apart, so it counts only `with_role`.
@@ -221,7 +232,8 @@ class Workload:
             if "Not" not in text_at(term, "operator"):
                 values = list_at(term, "values") or [f"{self.name}-0"]  # for `Exists`, any value will do
                 wanted += [(text_at(term, "key"), as_text(value)) for value in values]
-        may_lead = any(key in self.labels for key, _ in wanted) or any(container.kind for container in self.containers)
+        # A role label alone would match any pod. So the pod must be a server, or have another of the wanted labels.
+        may_lead = bool(self.server_kinds) or any(key in self.labels for key, _ in wanted)
         roles = {key: value for key, value in wanted if SET_BY_SERVER.search(key) and (with_role or key != "role")}
         from_controller = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
         return matches(selector, (roles if may_lead else {}) | from_controller | self.labels)
@@ -231,37 +243,17 @@ class Workload:
             return self.object.kind == "StatefulSet" and value.rpartition("-")[0] == self.name
         return bool(re.fullmatch(SET_BY_CONTROLLER.get(self.object.kind.removeprefix("Cron"), ""), key))
 
-    def comes_from(self, template: str) -> bool:
+    def is_from_template(self, template: str) -> bool:
         """Return whether a template with this path made it. Unlike a chart's name, an alias does not change that."""
         return self.object.source.endswith(f"/templates/{template}")
 
-    def values(self, values: dict[str, Any]) -> dict[str, Any]:
+    def nest_under_sub_chart(self, values: dict[str, Any]) -> dict[str, Any]:
         """Nest values for its own chart under the keys of the sub-charts that lead to it."""
         return dict(nested(sub_chart_keys(self.object.source), values))
 
     def references(self) -> Iterator[Reference]:
-        """Yield the objects without which its pods do not start."""
-        if (account := text_at(self.spec, "serviceAccountName")) not in ("", "default"):
-            yield Reference("ServiceAccount", account)
-        mounted = {
-            text_at(mount, "name")
-            for container in self.all_containers
-            for mount in mappings_at(container.spec, "volumeMounts")
-        }
-        for name, volume in self.volumes.items():
-            if claim := text_at(volume, "persistentVolumeClaim", "claimName"):
-                yield Reference("PersistentVolumeClaim", claim)
-            for kind, source in mounted_sources(volume) if name in mounted else ():
-                yield from required_references(
-                    kind, source, [text_at(item, "key") for item in mappings_at(source, "items")]
-                )
-        for container in self.all_containers:
-            for variable in mappings_at(container.spec, "env"):
-                for kind, source in sources_in(mapping_at(variable, "valueFrom"), "KeyRef"):
-                    yield from required_references(kind, source, [text_at(source, "key")])
-            for loaded in mappings_at(container.spec, "envFrom"):
-                for kind, source in sources_in(loaded, "Ref"):
-                    yield from required_references(kind, source, [])
+        """Return the objects without which its pods do not start."""
+        return references_of_pod(self.spec, self.volumes)
 
 
 @dataclass(eq=False, repr=False)
@@ -274,40 +266,30 @@ class Container:
     def __post_init__(self) -> None:
         self.name = text_at(self.spec, "name")
         self.image = image_name(text_at(self.spec, "image"))
-        self.words = [as_text(word) for key in ("command", "args") for word in list_at(self.spec, key)]
+        self.command_line = [as_text(word) for key in ("command", "args") for word in list_at(self.spec, key)]
         self.ports = {int_at(port, "containerPort"): text_at(port, "name") for port in mappings_at(self.spec, "ports")}
+        """The name of each port, by its number."""
         self.mounts = {
             text_at(mount, "mountPath").rstrip("/"): mount for mount in mappings_at(self.spec, "volumeMounts")
         }
-        self.is_in_front = bool(PROXY_OR_EXPORTER.search(f"{self.name} {self.image}"))
-        """Whether it is a proxy or an exporter, which only stands in front of a server."""
+        self.is_proxy_or_exporter = bool(PROXY_OR_EXPORTER.search(f"{self.name} {self.image}"))
         self._settings = SettingsReader(self.workload.namespace, self.workload.release.find)
 
     def __str__(self) -> str:
         return str(self.workload)
 
     @cached_property
-    def kind(self) -> str:
-        """The kind of server that it runs; empty if none. A port or an image alone is not enough."""
-        command = " ".join(self.words)
-        if self.is_in_front or "agent" in self.name:
+    def server_kind(self) -> str:
+        """The kind of server that it runs; empty if we recognize none."""
+        if self.is_proxy_or_exporter or "agent" in self.name:  # such a sidecar may have the server's own image
             return ""
-        if not (guessed := server_kind(self.image, command, ())):
-            return ""
-        known = known_signs()  # by kind, its usual ports and commands
-        for kind, signs in known.items():  # a known port confirms the guess from image and command, or corrects it
-            if set(signs.ports) & self.ports.keys() or set(signs.port_names) & set(self.ports.values()):
-                return guessed if set(known[guessed].ports) & self.ports.keys() else kind
-        # Without such a port, it may be a client that only shares the image.
-        starts_it = known[guessed].commands and re.search(known[guessed].commands, command)
-        is_its_image = bool(server_kind(self.image, "", ()))
-        has_only_options = not self.spec.get("command") and re.match(r"-|server\b|$", command)
-        return guessed if is_its_image and (starts_it or has_only_options or not known[guessed].ports) else ""
+        command = " ".join(self.command_line)
+        return recognize_server(self.image, command, self.ports, replaces_entry_point=bool(self.spec.get("command")))
 
     @property
     def port(self) -> int:
         """The port of its server; 0 if it is not known."""
-        signs = known_signs()[self.kind]
+        signs = known_signs()[self.server_kind]
         usual = [port for port, name in self.ports.items() if port in signs.ports or name in signs.port_names]
         return next(iter([*usual, *self.ports, *signs.ports]), 0)
 
@@ -326,7 +308,7 @@ class Container:
         return self._settings.files(self.mounts, self.workload.volumes)
 
     @cached_property
-    def readable(self) -> dict[str, str]:
+    def file_texts(self) -> dict[str, str]:
         """The texts of its files, and of those that an init container may copy for it."""
         containers = [*self.workload.init_containers, self]
         return {
@@ -337,20 +319,17 @@ class Container:
         }
 
     @cached_property
-    def everything(self) -> str:
+    def searchable_text(self) -> str:
         """Its image, command, variables and files in one text without comment lines, for rules that search."""
         containers = [*self.workload.init_containers, self]
-        variables = [
-            f"{name}={value.text or ''}" for container in containers for name, value in container.variables.items()
-        ]
-        whole = "\n".join(
-            [self.image, *(" ".join(container.words) for container in containers), *variables, *self.readable.values()]
-        )
+        commands = [" ".join(container.command_line) for container in containers]
+        variables = [f"{name}={value.text or ''}" for one in containers for name, value in one.variables.items()]
+        whole = "\n".join([self.image, *commands, *variables, *self.file_texts.values()])
         return re.sub(r"(?m)^[ \t]*(#|//|-- ).*$", "", whole)
 
     @cached_property
-    def unseen(self) -> str:
-        """The name of an object that may hold any of its settings, but is not in the manifests; empty if none."""
+    def unseen_settings(self) -> str | None:
+        """A ConfigMap or Secret that may hold any of its settings, but is not in the manifests: "the Secret db"."""
         sources = [found for one in mappings_at(self.spec, "envFrom") for found in sources_in(one, "Ref")]
         for path, mount in self.mounts.items():
             for kind, source in mounted_sources(self.workload.volumes.get(text_at(mount, "name"), {})):
@@ -358,17 +337,17 @@ class Container:
                 is_named_config = re.search("(?i)conf|init", f"{PurePosixPath(path).name} {source_name(source)}")
                 if not is_credential and (kind == CONFIG_MAP or is_named_config):
                     sources.append((kind, source))
-        rendered = self.workload.release.kinds_and_names
-        return next(
-            (f"the {kind} {source_name(one)}" for kind, one in sources if (kind, source_name(one)) not in rendered), ""
-        )
+        for kind, source in sources:
+            if (kind, source_name(source)) not in self.workload.release.kinds_and_names:
+                return f"the {kind} {source_name(source)}"
+        return None
 
     def mount_of(self, path: str) -> dict[str, Any]:
         """Return the mount that holds a path, or an empty mapping."""
         around = [mounted for mounted in self.mounts if f"{path}/".startswith(f"{mounted}/")]
         return self.mounts[max(around, key=len)] if around else {}
 
-    def keeps(self, path: str = "") -> bool:
+    def has_persistent_volume(self, path: str = "") -> bool:
         """Return whether a path, or else any of its mounts, outlives the pod."""
         mounts = [self.mount_of(path)] if path else self.mounts.values()
         return any(disk in self.workload.volumes.get(text_at(one, "name"), {}) for one in mounts for disk in _DISKS)

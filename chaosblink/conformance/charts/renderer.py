@@ -1,21 +1,14 @@
 """Renders a user's Helm chart without a cluster and without writing into it, for `chaosblink conformance --chart`.
 
-If Helm is not installed, `program` fetches it. Any value may be a secret, so values stay in private files, and
-`helm_errors` removes them from Helm's messages.
+Any value may be a secret, so values stay in private files, and `helm_errors` removes them from Helm's messages.
 """
 
 from __future__ import annotations
 
-import hashlib
-import io
 import json
 import os
-import platform
 import re
 import shutil
-import sys
-import tarfile
-import tempfile
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -23,6 +16,7 @@ from typing import Any
 
 from chaosblink.conformance.charts import built_in_kinds, helm_errors
 from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.helm_program import find_or_fetch_helm
 from chaosblink.conformance.charts.input_limits import read_limited
 from chaosblink.conformance.charts.objects import (
     as_text,
@@ -32,15 +26,12 @@ from chaosblink.conformance.charts.objects import (
     merged,
     text_at,
 )
-from chaosblink.instances import PlatformError, one_line
+from chaosblink.instances import PlatformError
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.system.helm import KUBERNETES_VERSION, Result, cached_program, find_helm, run_with_timeout
+from chaosblink.system.helm import KUBERNETES_VERSION, Result, run_with_timeout
 from chaosblink.system.state import write_private
 from chaosblink.system.yaml_files import kubernetes_documents
 
-PINNED = "4.2.0"
-"""The Helm that is fetched if the user has none."""
-DOWNLOADS = "https://get.helm.sh"
 _BEFORE_THE_VALUES = re.compile(
     "release name|invalid release name|file '|validation: chart|library charts|an error occurred while checking for",
     re.IGNORECASE,
@@ -70,47 +61,6 @@ class RenderError(Exception):
     """The templates fail with these values. The message is one line without secrets."""
 
 
-def program() -> str:
-    """Return the user's Helm 3 or 4, or else the pinned one, which is fetched once."""
-    if installed := find_helm(lambda major: major in (3, 4)):
-        return installed
-    cached = cached_program()
-    print(f"fetching Helm {PINNED} into {cached.parent}", file=sys.stderr)
-    try:
-        cached.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=cached.parent) as folder:
-            fetched = _install_from_conda_forge(Path(folder)) or _download_helm(Path(folder))
-            fetched.replace(cached)
-    except (OSError, tarfile.TarError, KeyError) as error:
-        why = f"Helm is not installed, and cannot be fetched: {one_line(error)}"
-        raise PlatformError(f"{why}; put Helm 3 or 4 on PATH (helm.sh/docs/intro/install)") from None
-    return str(cached)
-
-
-def _install_from_conda_forge(folder: Path) -> Path | None:
-    if not (micromamba := shutil.which("micromamba")):
-        return None
-    options = ["--yes", "--quiet", "--no-deps", "--always-copy", "--override-channels", "--channel=conda-forge"]
-    run_with_timeout([micromamba, "create", *options, f"--prefix={folder / 'conda'}", f"kubernetes-helm={PINNED}"])
-    return made if (made := folder / "conda" / "bin" / "helm").exists() else None
-
-
-def _download_helm(folder: Path) -> Path:
-    import requests
-
-    machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
-    url = f"{DOWNLOADS}/helm-v{PINNED}-{sys.platform}-{machine}.tar.gz"
-    archive, checksum = (requests.get(url + suffix, timeout=30) for suffix in ("", ".sha256sum"))
-    archive.raise_for_status()
-    if checksum.text.split()[:1] != [hashlib.sha256(archive.content).hexdigest()]:
-        raise OSError(f"{url} does not match its checksum")
-    with tarfile.open(fileobj=io.BytesIO(archive.content)) as packed:
-        member = packed.extractfile(f"{sys.platform}-{machine}/helm")
-        (folder / "helm").write_bytes(member.read() if member else b"")
-    (folder / "helm").chmod(0o755)
-    return folder / "helm"
-
-
 def _as_json(values: dict[str, Any]) -> str:
     """Return JSON that Helm's YAML parser takes. That refuses an escaped emoji, and unescaped control characters."""
     text = json.dumps(values, ensure_ascii=False)
@@ -118,18 +68,24 @@ def _as_json(values: dict[str, Any]) -> str:
 
 
 class Renderer:
-    """Renders one chart as often as needed. `folder` is private, and holds every copy."""
+    """Renders one chart as often as needed. `folder` is private, and holds every copy.
+
+    Call `render` first. If Helm fails, it builds missing dependencies, skips an unreachable schema or assumes APIs.
+    Every later call keeps these decisions.
+    """
 
     def __init__(self, chart: Chart, folder: Path) -> None:
         self.chart = chart
         self._folder = folder
-        self.texts = {name: read_limited(Path("/dev/stdin" if name == "-" else name)) for name in chart.files}
+        self.file_texts = {name: read_limited(Path("/dev/stdin" if name == "-" else name)) for name in chart.files}
         """The text of each values file. A pipe can be read only once, so Helm gets copies."""
-        self.given: dict[str, Any] = {}
+        self.values_of_files: dict[str, Any] = {}
         """The values of these files together."""
-        self._files = [f"--values={self._add_values_file(index, name)}" for index, name in enumerate(chart.files)]
-        self._helm = program()
-        self._options: list[str] = []
+        self._values_options = [
+            f"--values={self._add_values_file(index, name)}" for index, name in enumerate(chart.files)
+        ]
+        self._helm = find_or_fetch_helm()
+        self._schema_options: list[str] = []
         self.path = self._local_chart()
         """The chart on this machine."""
         self.skipped_schema = False
@@ -138,17 +94,17 @@ class Renderer:
         """The APIs of add-ons that we pretend the cluster has, because the chart does not render without them."""
 
     def _add_values_file(self, index: int, name: str) -> str:
-        """Add a values file to `given`, and return the path of a private copy."""
-        for _, data in kubernetes_documents(self.texts[name], name):
+        """Add a values file to `values_of_files`, and return the path of a private copy."""
+        for _, data in kubernetes_documents(self.file_texts[name], name):
             if not isinstance(data, dict | None):
                 raise PlatformError(f"{name} is no values file: it must be a mapping, as in `replicas: 3`")
-            self.given = merged(self.given, data or {})
+            self.values_of_files = merged(self.values_of_files, data or {})
         copy = self._folder / f"values-{index}.yaml"
-        write_private(copy, self.texts[name].encode())
+        write_private(copy, self.file_texts[name].encode())
         return str(copy)
 
-    def _run(self, *words: str | Path, given: str = "", **variables: str) -> Result:
-        return run_with_timeout([self._helm, *words], given, **variables)
+    def _run(self, *words: str | Path, stdin: str = "", **variables: str) -> Result:
+        return run_with_timeout([self._helm, *words], stdin, **variables)
 
     def _run_or_raise(self, advice: str, *words: str | Path, **variables: str) -> None:
         """Run a command that gets no values; PlatformError with the advice if it fails."""
@@ -186,7 +142,7 @@ class Renderer:
             done = self._template(*self._set_options())
         if not done.returncode:
             return done.stdout
-        if helm_errors.TEMPLATE.search(done.stderr) and (apis := ChartFiles.read(self.path).add_on_apis):
+        if helm_errors.TEMPLATE_PATH.search(done.stderr) and (apis := ChartFiles.read(self.path).add_on_apis):
             done = self._template(*self._set_options(), more_apis=apis)
             if not done.returncode:
                 self.assumed_apis = apis
@@ -202,19 +158,21 @@ class Renderer:
 
     def skip_schema(self) -> None:
         """Stop checking the values against the chart's schema, which Helm can since 3.16."""
-        if not self._options and "--skip-schema-validation" in self._run("template", "--help").stdout:
-            self._options.append("--skip-schema-validation")
+        if not self._schema_options and "--skip-schema-validation" in self._run("template", "--help").stdout:
+            self._schema_options.append("--skip-schema-validation")
 
-    def with_values(self, values: dict[str, Any], more_apis: Sequence[str] = ()) -> str | None:
+    def render_with_values(self, values: dict[str, Any], more_apis: Sequence[str] = ()) -> str | None:
         """Return the manifests with these values instead of `--set`, or None if they do not render."""
-        done = self._template("--values=-", given=_as_json(values), more_apis=more_apis)
+        done = self._template("--values=-", stdin=_as_json(values), more_apis=more_apis)
         return None if done.returncode else done.stdout
 
-    def as_helm_reads(self) -> dict[str, Any]:
+    def user_values(self) -> dict[str, Any]:
         """Return the user's values with those of `--set`."""
-        return merged(self.given, self.printed_values()) if self._set_options() else self.given
+        return (
+            merged(self.values_of_files, self.values_as_helm_parses()) if self._set_options() else self.values_of_files
+        )
 
-    def printed_values(self) -> dict[str, Any]:
+    def values_as_helm_parses(self) -> dict[str, Any]:
         """Return the user's values as Helm has parsed them, by rendering a chart that only prints them.
 
         Some versions of Helm leave out a null.
@@ -223,33 +181,33 @@ class Renderer:
         echo.mkdir(parents=True, exist_ok=True)
         (echo.parent / "Chart.yaml").write_text("apiVersion: v2\nname: echo\nversion: 1.0.0\n")
         (echo / "values.yaml").write_text("all: {{ toJson .Values }}\n")
-        if (done := self._run("template", echo.parent, *self._files, *self._set_options())).returncode:
+        if (done := self._run("template", echo.parent, *self._values_options, *self._set_options())).returncode:
             raise PlatformError("Helm cannot print the values; check them with `helm template`")
         return mapping_at(kubernetes_documents(done.stdout, "the values")[0][1], "all")
 
-    def pinned(self) -> Chart:
+    def as_local_files(self) -> Chart:
         """Return the rendered chart as local files that can be read again while `folder` exists."""
-        copies = tuple(option.removeprefix("--values=") for option in self._files)
+        copies = tuple(option.removeprefix("--values=") for option in self._values_options)
         return replace(self.chart, source=str(self.path), files=copies)
 
-    def installation(self) -> list[str]:
+    def install_arguments(self) -> list[str]:
         """Return the arguments with which `helm install` gets the rendered chart."""
-        return [*self._options, *self._files, *self._set_options(), self.chart.release, str(self.path)]
+        return [*self._schema_options, *self._values_options, *self._set_options(), self.chart.release, str(self.path)]
 
-    def with_definitions(self) -> str:
+    def render_with_crds(self) -> str:
         """Return the manifests with those in the folders `crds`. Helm 3's `show crds` does not separate its files."""
         return self._template("--include-crds", *self._set_options()).stdout
 
     def _set_options(self) -> list[str]:
         return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]
 
-    def _template(self, *more: str, given: str = "", more_apis: Sequence[str] = ()) -> Result:
+    def _template(self, *more: str, stdin: str = "", more_apis: Sequence[str] = ()) -> Result:
         # Without a cluster, Helm knows the built-in API groups, but not their kinds.
         apis = ",".join([*built_in_kinds.WITH_API_VERSIONS, *self.assumed_apis, *more_apis])
         where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES_VERSION}", f"--api-versions={apis}"
-        words = [*where, *self._options, *self._files, *more, "--", self.chart.release, str(self.path)]
+        words = [*where, *self._schema_options, *self._values_options, *more, "--", self.chart.release, str(self.path)]
         # Helm ends within a second, and collects garbage for a fifth of that time unless its heap may grow fivefold.
-        return self._run("template", *words, given=given, GOGC="400")
+        return self._run("template", *words, stdin=stdin, GOGC="400")
 
     def _build_dependencies(self) -> None:
         """Continue with a copy that has its dependencies. The user's list of repositories stays as it is."""
@@ -286,11 +244,11 @@ class Renderer:
             return PlatformError(f"Helm cannot read {self.chart.source}: {without_secrets(line)[:500]}")
         if line.startswith("chart requires kubeVersion"):
             return RenderError(line[:500])
-        given = list(flattened(self.given))
+        given = list(flattened(self.values_of_files))
         # The key and the value of each `--set`, which may have several with commas between them.
         settings = re.findall("([^,=]+=)?([^,]*)", ",".join(self.chart.settings + self.chart.strings))
         values = [as_text(value) for _, value in given] + [value for _, value in settings]
-        if helm_errors.TEMPLATE.search(line) or "specifications of the schema" in line:
+        if helm_errors.TEMPLATE_PATH.search(line) or "specifications of the schema" in line:
             keys = [".".join(key) for key, _ in given] + [key for key, _ in settings]
             return RenderError(helm_errors.cause(line, " ".join([ChartFiles.read(self.path).wording, *keys]), values))
         name = self.chart.source

@@ -2,8 +2,8 @@
 
 A chart rule predicts from rendered manifests whether a release will start and fail over. It is a function with
 `@chart_rule` that gets the `ChartRelease`. It yields `HOLDS`, a `Violation` or `Undecided` for each thing that it
-examines, and `ChartRule.apply` sums these up. A container's `kind` is the server that it runs. An *experiment* is a
-fault on a real cluster that would prove a violation.
+examines, and `ChartRule.apply` sums these up. An *experiment* is a fault on a real cluster that would prove a
+violation.
 
 A product registers a module under the entry point `chaosblink.chart_rules`. That has its rules and a `CHART_SUPPORT`.
 """
@@ -29,8 +29,8 @@ from chaosblink.recording.chart_results import ChartResult, FixPlace, Problem
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN
 from chaosblink.system import plugins
 
-Values = dict[str, Any]
-REPLICAS = r"(?<![\w-])(replicas|replicaCount|instances):"
+HelmValues = dict[str, Any]
+REPLICAS_PATTERN = r"(?<![\w-])(replicas|replicaCount|instances):"
 """The setting for the number of pods."""
 
 
@@ -39,11 +39,11 @@ class Violation(NamedTuple):
 
     why: str
     fix: str = ""
-    values: Values | None = None
+    values: HelmValues | None = None
     """Values for the outermost chart that repair it."""
-    about: Workload | None = None
+    proof_kills: Workload | None = None
     """For a rule without its own experiment: the servers whose leader a proof of the problem would kill."""
-    at: Object | None = None
+    at_fault: Object | None = None
     """The object to correct, unless that is the first one that `why` names."""
     settings: tuple[str, ...] = ()
     """A pattern for each setting to correct, as a template or a value would spell it; by default the rule's."""
@@ -76,11 +76,11 @@ ChartFindings = Iterable[Violation | Undecided | Unexamined | Expected | None]
 class ChartSupport:
     """What the general rules need to know about one product. Its module offers this as `CHART_SUPPORT`."""
 
-    words: Mapping[str, str] = field(default_factory=dict)
+    address_patterns: Mapping[str, str] = field(default_factory=dict)
     """For each kind of server, a pattern for the schemes and keys of its addresses."""
-    repairs: Callable[[Workload], Mapping[str, Values]] = lambda _pods: {}
+    repairs: Callable[[Workload], Mapping[str, HelmValues]] = lambda _pods: {}
     """If a workload comes from a chart that the product knows, returns Helm values that fix it, by repair's name."""
-    operated: Callable[[Object], list[dict[str, Any]]] = lambda _object: []
+    objects_of_operator: Callable[[Object], list[dict[str, Any]]] = lambda _object: []
     """Returns simplified manifests of the objects that an operator would create for a custom resource."""
     peer_ports: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     """The ports on which servers of a kind talk to each other, if those are not the clients'."""
@@ -95,12 +95,14 @@ class ChartRelease(Release):
 
     def __init__(self, objects: list[Object], namespace: str = "") -> None:
         self.products: list[ChartSupport] = [module.CHART_SUPPORT for module in product_modules()]
-        self.words = {kind: pattern for support in self.products for kind, pattern in support.words.items()}
+        self.address_patterns = {
+            kind: pattern for support in self.products for kind, pattern in support.address_patterns.items()
+        }
         made = [
             Object(data, resource.source, file=resource.file, line=resource.line)
             for resource in objects
             for product in self.products
-            for data in product.operated(resource)
+            for data in product.objects_of_operator(resource)
         ]
         super().__init__([*objects, *made], namespace)
 
@@ -108,7 +110,9 @@ class ChartRelease(Release):
     def addresses(self) -> dict[Workload, list[addresses.Address]]:
         """The addresses that each workload with pods connects to."""
         return {
-            workload: addresses.of_workload(workload, self.words) for workload in self.workloads if workload.replicas
+            workload: addresses.find_in_workload(workload, self.address_patterns)
+            for workload in self.workloads
+            if workload.replicas
         }
 
     @cached_property
@@ -116,19 +120,21 @@ class ChartRelease(Release):
         return ServiceFinder(self)
 
     @cached_property
-    def names_within_custom(self) -> set[str]:
+    def names_in_custom_resources(self) -> set[str]:
         """The value of every `name` in the custom resources. Their operators may create Services of these names."""
-        return {name for resource in self.custom for name in re.findall("'name': '([^']*)'", str(resource.spec))}
+        return {
+            name for resource in self.custom_resources for name in re.findall("'name': '([^']*)'", str(resource.spec))
+        }
 
     @cached_property
-    def foreign_names(self) -> tuple[str, ...]:
-        return tuple({resource.name for resource in self.foreign if resource.name})
+    def unknown_operators_names(self) -> tuple[str, ...]:
+        return tuple({resource.name for resource in self.of_unknown_operators if resource.name})
 
-    def repair(self, workload: Workload, name: str) -> Values | None:
+    def repair_values(self, workload: Workload, name: str) -> HelmValues | None:
         """Return the Helm values of a named repair for a workload; None unless it comes from a chart that we know."""
         for support in self.products:
             if values := support.repairs(workload).get(name):
-                return workload.values(values)
+                return workload.nest_under_sub_chart(values)
         return None
 
 
@@ -161,10 +167,12 @@ class ChartRule:
         violations = [one for one in yielded if isinstance(one, Violation)]
         unknown = _distinct(one.why for one in yielded if isinstance(one, Undecided))
         findings = _distinct(violation.why for violation in violations)
-        values: Values = {}
+        values: HelmValues = {}
         for violation in violations:
             values = merged(values, violation.values or {})
-        leader_kills = (leader_kill_of(violation.about) for violation in violations if violation.about)
+        leader_kills = (
+            leader_kill_experiment(violation.proof_kills) for violation in violations if violation.proof_kills
+        )
         result = ChartResult(
             *head,
             status=FAIL if violations else NOT_CHECKED if unknown else PASS,
@@ -212,14 +220,16 @@ def chart_rule(
     return lambda check: ChartRule(name, question, title, effect, fix, experiment, check, settings, usual_key)
 
 
-def whole_name(name: str) -> str:
+def whole_name_pattern(name: str) -> str:
     """Return a pattern for a name that is no part of a longer one."""
     return rf"(?<![\w.-]){re.escape(name)}(?![\w-])"
 
 
-def leader_kill_of(workload: Workload) -> str:
+def leader_kill_experiment(workload: Workload) -> str:
     """Return the experiment that kills the leader among these pods; empty if they have none."""
-    kinds = [components.SERVER_CLASSES[container.kind] for container in workload.containers if container.kind]
+    kinds = [
+        components.SERVER_CLASSES[container.server_kind] for container in workload.containers if container.server_kind
+    ]
     return next((f"{kind.name}-{kind.leading}-kill" for kind in kinds if kind.leading), "")
 
 
@@ -228,7 +238,7 @@ def pod_count(servers: list[Container]) -> int:
     return sum(container.workload.replicas for container in servers)
 
 
-def names_of(servers: list[Container]) -> str:
+def workload_names(servers: list[Container]) -> str:
     """Return the workloads of these servers, for a sentence."""
     return " and ".join(map(str, servers))
 
@@ -243,7 +253,7 @@ def _distinct(lines: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(filter(None, lines)))
 
 
-def _snippet(values: Values) -> str:
+def _snippet(values: HelmValues) -> str:
     """Return values as YAML, with a warning for each text or list, which Helm replaces and does not merge."""
     whole = [".".join(key) for key, value in flattened(values) if isinstance(value, list) or "\n" in str(value)]
     notes = "".join(f"# If you already set {key}, merge the two: Helm keeps only one.\n" for key in whole)

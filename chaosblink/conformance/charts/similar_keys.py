@@ -12,7 +12,7 @@ from difflib import SequenceMatcher, get_close_matches
 
 from chaosblink.conformance.charts.probing import Key
 
-_ALIKE = 0.8
+_LEAST_RATIO = 0.8
 """The least ratio of difflib at which one name counts as a misspelling of another."""
 _MOST_OTHER_PARENTS = 2
 """A candidate with more parents that the written key lacks belongs to another part of the chart."""
@@ -39,7 +39,7 @@ class KeysByName:
             for other in self._by_last_name:
                 spelling.set_seq1(other)
                 # Both are upper bounds of the ratio, and the first is the cheaper one.
-                may_be_misspelt = spelling.real_quick_ratio() >= _ALIKE and spelling.quick_ratio() >= _ALIKE
+                may_be_misspelt = spelling.real_quick_ratio() >= _LEAST_RATIO and spelling.quick_ratio() >= _LEAST_RATIO
                 if may_be_misspelt or _overlap(name, other):
                     self._alike[name].append(other)
         return self._alike[name]
@@ -66,12 +66,12 @@ def likeness(written: Key, candidate: Key, is_open: bool) -> float:
     is_below = candidate[: len(written) - 1] == written[:-1]  # it lies below the written key's parent
     overlaps = is_below and _overlap(name, other_name)
     spelling = SequenceMatcher(None, name, other_name)
-    if not overlaps and spelling.ratio() < _ALIKE:
+    if not overlaps and spelling.ratio() < _LEAST_RATIO:
         return 0
 
     # A short name such as `enabled` or `size` occurs everywhere, so it must also be in about the same place.
     is_common = len(name) < 8 and not is_open and name != "env"
-    has_same_parent = SequenceMatcher(None, "".join(written[-2:-1]), "".join(candidate[-2:-1])).ratio() >= _ALIKE
+    has_same_parent = SequenceMatcher(None, "".join(written[-2:-1]), "".join(candidate[-2:-1])).ratio() >= _LEAST_RATIO
     if is_common and not has_same_parent and not is_below:
         return 0
 

@@ -5,8 +5,7 @@ has examined, and a `Violation` for a problem; its `settings` are patterns that 
 that is missing may also come from outside the chart. Unless the chart was clearly meant to make it, a rule only lists
 it as `Expected`.
 
-`release.servers` are the containers whose `kind` of server we recognize. `release.custom` are the custom resources, and
-`release.foreign` those of them whose operator we do not know.
+`release.servers` are the containers that run a product that we know.
 """
 
 from __future__ import annotations
@@ -19,19 +18,19 @@ from difflib import get_close_matches
 from chaosblink.conformance.charts.addresses import Address
 from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, mappings_at, matches, text_at, texts_at
 from chaosblink.conformance.charts.references import CONFIG_MAP, SECRET, Reference, content_of
-from chaosblink.conformance.charts.release import Workload
+from chaosblink.conformance.charts.release import CUSTOM_RESOURCE_KEY, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
-    REPLICAS,
+    REPLICAS_PATTERN,
     ChartFindings,
     ChartRelease,
     Expected,
     Violation,
     chart_rule,
-    leader_kill_of,
-    names_of,
+    leader_kill_experiment,
     pod_count,
-    whole_name,
+    whole_name_pattern,
+    workload_names,
 )
 from chaosblink.conformance.charts.similar_names import NameIndex
 from chaosblink.recording.chart_results import WILL_IT_START
@@ -53,14 +52,16 @@ def workloads(release: ChartRelease) -> ChartFindings:
     for workload in release.workloads:
         is_refused = not workload.is_job and not matches(mapping_at(workload.object.spec, "selector"), workload.labels)
         yield Violation(f"the selector of {workload} does not match its own pods") if is_refused else HOLDS
-    for kind in dict.fromkeys(container.kind for container in release.servers):
-        for servers in release.sets(kind):
+    for kind in dict.fromkeys(container.server_kind for container in release.servers):
+        for servers in release.clusters_of_kind(kind):
             if not pod_count(servers):
                 yield Violation(
-                    f"{names_of(servers)} has zero replicas", "raise the number of replicas", settings=(REPLICAS,)
+                    f"{workload_names(servers)} has zero replicas",
+                    "raise the number of replicas",
+                    settings=(REPLICAS_PATTERN,),
                 )
     for workload in (container.workload for container in release.servers if container.workload.replicas > 1):
-        has_a_leader = bool(leader_kill_of(workload))
+        has_a_leader = bool(leader_kill_experiment(workload))
         if has_a_leader and (claim := _shared_claim(workload)):
             why = f"all {workload.replicas} servers of {workload} keep their data on the one claim {claim}"
             yield Violation(
@@ -72,7 +73,9 @@ def _shared_claim(workload: Workload) -> str:
     """Return the claim on which all pods would use the same folder for their data."""
     if mappings_at(workload.object.spec, "volumeClaimTemplates"):
         return ""
-    mounts = [mount for container in workload.containers if container.kind for mount in container.mounts.values()]
+    mounts = [
+        mount for container in workload.containers if container.server_kind for mount in container.mounts.values()
+    ]
     data_volumes = [
         text_at(mount, "name")
         for mount in mounts
@@ -101,7 +104,8 @@ def volumes(release: ChartRelease) -> ChartFindings:
         for name in mounted:
             if name not in workload.volumes:
                 yield Violation(
-                    f"{workload} mounts the volume {name}, which it does not define", settings=(whole_name(name),)
+                    f"{workload} mounts the volume {name}, which it does not define",
+                    settings=(whole_name_pattern(name),),
                 )
 
 
@@ -119,7 +123,7 @@ def references(release: ChartRelease) -> ChartFindings:
     used = {(reference.kind, workload.namespace, reference.name) for workload, reference in needs}
     unused = _UnusedObjects(one for one in release.objects if (one.kind, one.namespace, one.name) not in used)
     # An operator may create an object that has the name of its custom resource, or that this names.
-    from_operators = {name for one in release.custom for name in (one.name, *texts_at(one.spec).values())}
+    from_operators = {name for one in release.custom_resources for name in (one.name, *texts_at(one.spec).values())}
     for workload, (kind, name, key) in needs:
         yield HOLDS
         if holder := release.find(kind, workload.namespace, name):
@@ -127,7 +131,7 @@ def references(release: ChartRelease) -> ChartFindings:
                 yield Violation(
                     f"{workload} needs the key {key}, which the {holder} lacks",
                     "correct the key's name",
-                    settings=(whole_name(key),),
+                    settings=(whole_name_pattern(key),),
                 )
             continue
         violation = None if name in from_operators else _misnamed_or_misplaced(workload, Reference(kind, name), unused)
@@ -152,18 +156,21 @@ def _misnamed_or_misplaced(workload: Workload, missing: Reference, unused: _Unus
     for other in unused.by_kind_and_name[kind, name]:
         if not any(map(_COPIED.search, other.annotations)):
             why = f"{workload} runs in the namespace {workload.namespace}, but its {other} is in {other.namespace}"
-            return Violation(why, "make the object in the pods' namespace", at=other, settings=("namespace:",))
+            return Violation(why, "make the object in the pods' namespace", at_fault=other, settings=("namespace:",))
     neighbours = unused.by_kind_and_namespace.get((kind, workload.namespace), NameIndex([]))
     alike = [other.name for other in neighbours.ending_in(name)]  # only a prefix is missing
     if not alike and kind == CONFIG_MAP:
         alike = get_close_matches(name, [other.name for other in neighbours.candidates_for(name)], n=1, cutoff=0.9)
     if alike:
         return Violation(
-            f"{workload} needs the {kind} {name}, but the chart calls it {alike[0]}", settings=(whole_name(name),)
+            f"{workload} needs the {kind} {name}, but the chart calls it {alike[0]}",
+            settings=(whole_name_pattern(name),),
         )
     is_named_after_workload = re.fullmatch(rf"{re.escape(workload.name)}(-(config\w*|cm|env|scripts?|settings))?", name)
     if kind == CONFIG_MAP and is_named_after_workload:
-        return Violation(f"{workload} needs the {kind} {name}, which is not rendered", settings=(whole_name(name),))
+        return Violation(
+            f"{workload} needs the {kind} {name}, which is not rendered", settings=(whole_name_pattern(name),)
+        )
     return None
 
 
@@ -179,12 +186,16 @@ def services(release: ChartRelease) -> ChartFindings:
     mistyped = {(address.service, address.namespace) for _, address in used if intended_service(release, address)}
     for workload, address in used:
         yield _judge_address(release, workload, address)
-        if address.kind and not address.found_in(release) and (address.service, address.namespace) not in mistyped:
+        if (
+            address.server_kind
+            and not address.find_service(release)
+            and (address.service, address.namespace) not in mistyped
+        ):
             yield Expected(f"the Service {address.service} in {address.namespace}")
     replicated = dict.fromkeys(container.workload for container in release.servers if container.workload.replicas > 1)
     for workload in replicated:
         name = text_at(workload.object.spec, "serviceName")
-        uses_pod_names = name and f".{name}" in workload.containers[0].everything
+        uses_pod_names = name and f".{name}" in workload.containers[0].searchable_text
         if uses_pod_names and not release.find("Service", workload.namespace, name):
             yield Violation(
                 f"{workload} lacks the Service {name}, which gives its pods their names", "add that Service"
@@ -197,35 +208,42 @@ def _judge_address(release: ChartRelease, workload: Workload, address: Address) 
     if meant := intended_service(release, address):
         return Violation(
             f"{connects}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}",
-            settings=(address.setting,),
+            settings=(address.setting_pattern,),
         )
-    if not (service := address.found_in(release)):
+    if not (service := address.find_service(release)):
         return HOLDS
-    if texts_at(service.spec, "selector") and release.of_kind(address.kind) and not release.selected_by(service):
-        if release.custom:  # an operator may create its pods
+    if (
+        texts_at(service.spec, "selector")
+        and release.servers_of_kind(address.server_kind)
+        and not release.selected_by(service)
+    ):
+        if release.custom_resources:  # an operator may create its pods
             return HOLDS
         why = f"{connects}, which selects no pod"
-        return Violation(why, "correct the Service's selector", at=service, settings=("selector:",))
+        return Violation(why, "correct the Service's selector", at_fault=service, settings=("selector:",))
     ports = [int_at(one, "port") for one in mappings_at(service.spec, "ports")]
     is_only_a_name = service.spec.get("clusterIP") == "None" or service.spec.get("externalName")
     if address.port and ports and address.port not in ports and not is_only_a_name:
         return Violation(
             f"{connects} on port {address.port}, but that Service has only {', '.join(map(str, ports))}",
-            settings=(address.setting,),
+            settings=(address.setting_pattern,),
         )
     return HOLDS
 
 
 def intended_service(release: ChartRelease, address: Address) -> Object | None:
     """Return the Service that a mistyped address was meant for; None if it is right, or may lie in another release."""
-    if address.found_in(release):
+    if address.find_service(release):
         return None
     # An operator may create it, if it is named after a custom resource, or if one names it.
-    if address.service.startswith(release.foreign_names) or address.service in release.names_within_custom:
+    if (
+        address.service.startswith(release.unknown_operators_names)
+        or address.service in release.names_in_custom_resources
+    ):
         return None
     meant = release.service_finder.nearest(address)
     is_ours = address.namespace in release.namespaces or (meant and meant.name == address.service)
-    is_surely_an_address = address.kind or address.scheme or address.port
+    is_surely_an_address = address.server_kind or address.scheme or address.port
     return meant if is_ours and is_surely_an_address else None
 
 
@@ -246,21 +264,28 @@ def hooks(release: ChartRelease) -> ChartFindings:
         needed += [
             behind.object
             for address in release.addresses.get(workload, ())
-            if address.kind and (service := address.found_in(release))
+            if address.server_kind and (service := address.find_service(release))
             for behind in release.selected_by(service)
         ]
-        late = [resource for resource in dict.fromkeys(needed) if resource and comes_after(resource, workload.object)]
+        late = [
+            resource
+            for resource in dict.fromkeys(needed)
+            if resource and is_installed_after_hook(resource, workload.object)
+        ]
         if late:
             # For the pods of an operator, name its custom resource.
-            names = [f"the {resource.data.get('operated', resource.data)['kind']} {resource.name}" for resource in late]
+            names = [
+                f"the {resource.data.get(CUSTOM_RESOURCE_KEY, resource.data)['kind']} {resource.name}"
+                for resource in late
+            ]
             why = f"the {_PRE_INSTALL} hook {workload} needs {' and '.join(names)}, which Helm installs later"
             only_servers = all(resource.kind not in (SECRET, CONFIG_MAP) for resource in late)
-            yield Violation(why, values=release.repair(workload, "chart-hooks") if only_servers else None)
+            yield Violation(why, values=release.repair_values(workload, "chart-hooks") if only_servers else None)
 
 
-def comes_after(needed: Object, hook: Object) -> bool:
+def is_installed_after_hook(needed: Object, hook: Object) -> bool:
     """Return whether Helm creates an object of the same release only after a pre-install hook has ended."""
-    if needed.release != hook.release or _PRE_INSTALL not in hook.hooks:
+    if needed.outermost_chart != hook.outermost_chart or _PRE_INSTALL not in hook.hooks:
         return False
     return _PRE_INSTALL not in needed.hooks or _weight(needed) > _weight(hook)
 

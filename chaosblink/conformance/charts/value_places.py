@@ -45,7 +45,7 @@ class ValuePlaces:
         self._renderer = renderer
         self.source = without_secrets(renderer.chart.source)
         self.chart = ChartFiles.read(renderer.path)
-        self.given = renderer.as_helm_reads()
+        self.given = renderer.user_values()
         self.inherited = self.chart.inherited()
         self.own = self.chart.data("values.yaml")
         self.effective = merged(merged(self.inherited, self.own), self.given)
@@ -55,9 +55,9 @@ class ValuePlaces:
     def by_key(self) -> dict[Key, Place]:
         """Where each key was set last."""
         places = dict(self.in_chart)
-        for name, content in self._renderer.texts.items():
+        for name, content in self._renderer.file_texts.items():
             places |= _places_in_file(name, content)
-        in_files = dict(flattened(self._renderer.given))
+        in_files = dict(flattened(self._renderer.values_of_files))
         overridden = [key for key, value in flattened(self.given) if in_files.get(key) != value]
         return places | dict.fromkeys(overridden, Place(SET_OPTION, 0))
 
@@ -76,10 +76,10 @@ class ValuePlaces:
         """Return where the user should set a key. Nobody edits the values.yaml of a packed chart."""
         place = self.by_key.get(key)
         if not place or (self.chart.is_packed and place == self.in_chart.get(key)):
-            return FixPlace(Edit.ADD, self.last_file, key=dotted(key))
+            return FixPlace(Edit.ADD, self.last_file, key=dotted_key(key))
         if place.file == SET_OPTION:
             return FixPlace(Edit.CHANGE, SET_OPTION, key=".".join(name.replace(".", r"\.") for name in key))
-        return FixPlace(Edit.CHANGE, _shown(place.file), place.line, dotted(key))
+        return FixPlace(Edit.CHANGE, _shown(place.file), place.line, dotted_key(key))
 
     def place_for_part_of(self, key: Key) -> FixPlace:
         """Like `place_for`, for a change within a value. A new list or text would replace the whole default."""
@@ -88,7 +88,7 @@ class ValuePlaces:
         return replace(place, edit=Edit.COPY) if place.edit == Edit.ADD and has_parts else place
 
 
-def dotted(key: Key) -> str:
+def dotted_key(key: Key) -> str:
     """Return a key as one word. A name with dots of its own gets quotes."""
     return ".".join(name if re.fullmatch(r"[\w-]+", name) else f'"{name}"' for name in key)
 

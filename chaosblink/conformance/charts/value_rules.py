@@ -1,6 +1,6 @@
 """The chart rules about Helm values without an effect, which Helm itself ignores in silence.
 
-`Values` finds them, and these rules put its outcome into words. A key is the path of a value, such as
+`ValueSearch` finds them, and these rules put its outcome into words. A key is the path of a value, such as
 `("db", "replicaCount")`.
 """
 
@@ -16,7 +16,7 @@ from chaosblink.conformance.charts.probing import MOST_RENDERS, Key
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, Undecided, Violation, chart_rule
 from chaosblink.conformance.charts.similar_keys import up_to_mapping
 from chaosblink.conformance.charts.start_rules import intended_service
-from chaosblink.conformance.charts.values import Values
+from chaosblink.conformance.charts.values import ValueSearch
 from chaosblink.recording.chart_results import DO_VALUES_MATTER
 from chaosblink.system.secret_patterns import SECRET_VARIABLE_PATTERN
 
@@ -33,7 +33,7 @@ _AMOUNT = re.compile(
     effect="the chart's defaults apply instead",
     fix="move each value to a key that is read, or delete it",
 )
-def unread(values: Values) -> ChartFindings:
+def unread(values: ValueSearch) -> ChartFindings:
     yield HOLDS
     if values.written and not values.prober.is_repeatable:
         yield Undecided("two renders with the same values differ in length, so a value's effect does not show")
@@ -49,7 +49,7 @@ def unread(values: Values) -> ChartFindings:
             yield Unexamined(f"the effect of {untried} values")
 
 
-def _mistake_in(key: Key, values: Values) -> tuple[Key, Key]:
+def _mistake_in(key: Key, values: ValueSearch) -> tuple[Key, Key]:
     """Return the part of a key that is wrong, and what was probably meant, or nothing if no key is near.
 
     All values below one misplaced mapping get the same pair, so that they are reported as one mistake.
@@ -71,7 +71,7 @@ def _mistake_in(key: Key, values: Values) -> tuple[Key, Key]:
     return key, new
 
 
-def _finding_text(values: Values, old: Key, new: Key, keys: list[Key]) -> str:
+def _finding_text(values: ValueSearch, old: Key, new: Key, keys: list[Key]) -> str:
     """Return the finding for `keys`, which all begin with the wrong part `old`; `new` was probably meant."""
     if len(keys) == 1 and not new:
         old = keys[0]
@@ -85,7 +85,7 @@ def _finding_text(values: Values, old: Key, new: Key, keys: list[Key]) -> str:
     return f"{sentence}; the nearest key that is read is {'.'.join(new)}{difference}"
 
 
-def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterator[str]:
+def _differences(values: ValueSearch, old: Key, new: Key, keys: list[Key]) -> Iterator[str]:
     """Yield phrases that contrast the value in effect with the wanted one, where neither can be a secret."""
     for key in keys:
         meant = new + key[len(old) :]
@@ -105,7 +105,7 @@ def _differences(values: Values, old: Key, new: Key, keys: list[Key]) -> Iterato
     effect="moving these values to keys that are read is not enough",
     fix="name a Service that exists, and that follows the leader",
 )
-def unread_addresses(values: Values) -> ChartFindings:
+def unread_addresses(values: ValueSearch) -> ChartFindings:
     """Check the addresses in values without an effect, so that the user can correct both mistakes at once."""
     release = values.release
     ineffective = values.ineffective if values.written and values.prober.is_repeatable else []
@@ -113,9 +113,11 @@ def unread_addresses(values: Values) -> ChartFindings:
         # The value is either a list of environment variables, or a single setting.
         variables = {text_at(one, "name"): text_at(one, "value") for one in mappings_at({"list": value}, "list")}
         settings = variables or {".".join(key[-3:]): as_text(value)}
-        for address in addresses.in_settings(settings, release, release.objects[0].default_namespace, release.words):
+        for address in addresses.find_in_settings(
+            settings, release, release.objects[0].default_namespace, release.address_patterns
+        ):
             yield HOLDS
             if meant := intended_service(release, address):
-                count = addresses.spreads_over(release, meant, address.kind)
+                count = addresses.count_servers_behind(release, meant, address.server_kind)
                 spread = f", which leads to all {count} servers" if count > 1 else ""
                 yield Violation(f"{place}: there is no Service {address}; the nearest is {meant.name}{spread}")

@@ -1,6 +1,6 @@
 """Finds the Helm values that have no effect, for the rules in `value_rules.py`.
 
-`Values` works in three steps:
+`ValueSearch` works in three steps:
 
 1. `written` selects the values that ask for something.
 2. `ineffective` changes each of them and renders the chart again (`probing.py`).
@@ -29,12 +29,15 @@ _UNPREDICTABLE = re.compile(
     r"\{\{[^}]*?(?<![\w.$\"])(lookup|rand[A-Z]\w*|gen(CA|\w*Cert|PrivateKey)\w*|htpasswd|bcrypt|encryptAES|uuidv4)\b"
 )
 """A template's call of a function whose result on a cluster no render predicts."""
-_TRIED = 3
+_MOST_GUESSES = 3
 """How many similar keys are tried for an effect."""
 
 
-class Values:
-    """The values of one chart: the user's, and those that the chart gives its sub-charts."""
+class ValueSearch:
+    """Searches the values of one chart: the user's, and those that the chart gives its sub-charts.
+
+    Each step runs when its property is first used. A `Prober` does the renders.
+    """
 
     def __init__(self, renderer: Renderer, release: ChartRelease, places: ValuePlaces) -> None:
         self.release = release
@@ -155,7 +158,7 @@ class Values:
         known = KeysByName(key for key in self.defaults if key not in self._no_effect.proven)
         similar = {key: self._similar_keys(key, known.named_like(key)) for key in self.ineffective}
         meant: dict[Key, Key] = {}
-        for rank in range(_TRIED):
+        for rank in range(_MOST_GUESSES):
             guesses = {key: others[rank] for key, others in similar.items() if key not in meant and rank < len(others)}
             changes = {
                 guess: marked_change(self._value_to_change(guess, self.written[key]), serial)
@@ -178,14 +181,17 @@ class Values:
             is_open = self.defaults[other] in (None, {})
             if score := likeness(up_to_mapping(key, other) if is_open else key, other, is_open):
                 scored.append((score, other))
-        ranked = sorted(scored, reverse=True)[: _TRIED + 1]
+        ranked = sorted(scored, reverse=True)[: _MOST_GUESSES + 1]
         ties = [rank for rank, (one, other) in enumerate(pairwise(ranked)) if one[0] == other[0]]
-        return [other for _, other in ranked[: min([*ties, _TRIED])]]  # a choice between equals would mislead
+        return [other for _, other in ranked[: min([*ties, _MOST_GUESSES])]]  # a choice between equals would mislead
 
-    def _may_mean(self, key: Key, other: Key) -> bool:
-        """Return whether both keys are for one chart, or the first only lacks its chart's name."""
-        is_same_chart = other[0] in key or not {key[0], other[0]} & self._inherited.keys()
-        return (is_same_chart or other[1:] == key) and other != key[:1] and other[-1] not in self._inherited
+    def _may_mean(self, key: Key, candidate: Key) -> bool:
+        """Return whether a candidate is for the same chart as a written key, or that only lacks its chart's name."""
+        sub_charts = self._inherited.keys()
+        if candidate == key[:1] or candidate[-1] in sub_charts:  # it names a whole part, and no single value
+            return False
+        both_are_for_outer_chart = key[0] not in sub_charts and candidate[0] not in sub_charts
+        return candidate[0] in key or both_are_for_outer_chart or candidate[1:] == key
 
     def layers(self, key: Key) -> Iterator[tuple[str, Any]]:
         """Yield the place and the value of a key, and those in the chart's own values if the user replaces them."""

@@ -1,9 +1,10 @@
-"""The chart rules for identity servers, with repairs for ZITADEL's chart.
+"""Checks whether a Helm chart's ZITADEL will start and fail over, from its rendered manifests (the *release*).
 
-They read rendered manifests, without a cluster. Each yields `HOLDS` for a thing that it has examined, a `Violation` for
-a problem, and `Undecided` if the manifests do not tell. A container's `everything` is its command, variables and files
-as one text, and `unseen` names configuration that comes from outside the manifests. `release.repair` returns the Helm
-values from `_repairs` that would fix a violation.
+Each rule yields `HOLDS` (None) for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the
+manifests do not tell. A violation's `settings` are patterns that locate its cause in the chart.
+
+A container's `searchable_text` is its command, variables and files together. Its `unseen_settings` names a ConfigMap
+or Secret that it uses, but that the manifests lack.
 """
 
 from __future__ import annotations
@@ -16,16 +17,16 @@ from chaosblink.conformance.charts.objects import mapping_at
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
-    REPLICAS,
+    REPLICAS_PATTERN,
     ChartFindings,
     ChartRelease,
     ChartSupport,
+    HelmValues,
     Undecided,
-    Values,
     Violation,
     chart_rule,
 )
-from chaosblink.conformance.charts.start_rules import comes_after
+from chaosblink.conformance.charts.start_rules import is_installed_after_hook
 from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_START
 
 _DATABASE = re.compile(
@@ -39,7 +40,9 @@ def _zitadels(release: ChartRelease) -> list[Container]:
     containers = [
         container for workload in release.workloads for container in workload.containers if container.image == "zitadel"
     ]
-    return [container for container in containers if re.search(r"\b(start|init|setup)\b", " ".join(container.words))]
+    return [
+        container for container in containers if re.search(r"\b(start|init|setup)\b", " ".join(container.command_line))
+    ]
 
 
 def _is_misplaced(workload: Workload) -> bool:
@@ -47,7 +50,7 @@ def _is_misplaced(workload: Workload) -> bool:
     return bool(workload.spec.get("topologySpreadConstraints")) and not is_spread(workload)
 
 
-def _repairs(workload: Workload) -> dict[str, Values]:
+def repairs_for(workload: Workload) -> dict[str, HelmValues]:
     """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
     if not workload.object.source or not any(container.image == "zitadel" for container in workload.containers):
         return {}
@@ -63,7 +66,7 @@ def _repairs(workload: Workload) -> dict[str, Values]:
     return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
 
 
-CHART_SUPPORT = ChartSupport(repairs=_repairs)
+CHART_SUPPORT = ChartSupport(repairs=repairs_for)
 
 
 @chart_rule(
@@ -77,16 +80,20 @@ CHART_SUPPORT = ChartSupport(repairs=_repairs)
 def database(release: ChartRelease) -> ChartFindings:
     for container in _zitadels(release):
         unreadable_files = (value.origin for value in container.files.values() if value.text is None)
-        has_proxy = any(other.is_in_front for other in container.workload.all_containers)
-        if _DATABASE.search(container.everything):
+        has_proxy = any(other.is_proxy_or_exporter for other in container.workload.all_containers)
+        if _DATABASE.search(container.searchable_text):
             yield HOLDS
-        elif source := container.unseen or next(unreadable_files, ""):
+        elif source := container.unseen_settings or next(unreadable_files, ""):
             yield Undecided(f"{container} may get its database from {source}")
-        elif has_proxy or "/vault/secrets" in " ".join(container.words):
+        elif has_proxy or "/vault/secrets" in " ".join(container.command_line):
             yield Undecided(f"{container} may get its database from another container")
         else:
             hook = container.workload.object
-            later = [server for server in release.of_kind("postgresql") if comes_after(server.workload.object, hook)]
+            later = [
+                server
+                for server in release.servers_of_kind("postgresql")
+                if is_installed_after_hook(server.workload.object, hook)
+            ]
             too_early = f", and as a pre-install hook it runs before {later[0]} exists" if later else ""
             yield Violation(f"{container} has no database setting{too_early}")
 
@@ -104,7 +111,7 @@ def masterkey(release: ChartRelease) -> ChartFindings:
         if (key := container.variables.get("ZITADEL_MASTERKEY")) and key.text is not None:
             # For a literal variable, the workload is at fault. Otherwise it is the Secret that the message names.
             at = container.workload.object if key.origin.startswith("the variable") else None
-            yield HOLDS if len(key.text) == 32 else Violation(f"{key.origin} does not have 32 bytes", at=at)
+            yield HOLDS if len(key.text) == 32 else Violation(f"{key.origin} does not have 32 bytes", at_fault=at)
 
 
 @chart_rule(
@@ -114,12 +121,12 @@ def masterkey(release: ChartRelease) -> ChartFindings:
     effect="nobody can log in for as long as that pod or node is down",
     fix="run at least two",
     experiment="identity-node-kill",
-    settings=(REPLICAS,),
+    settings=(REPLICAS_PATTERN,),
 )
 def replicas(release: ChartRelease) -> ChartFindings:
-    for container in release.of_kind("identity"):
+    for container in release.servers_of_kind("identity"):
         workload = container.workload
-        values = release.repair(workload, "identity-replicas")
+        values = release.repair_values(workload, "identity-replicas")
         yield HOLDS
         if workload.replicas == 1:
             yield Violation(f"{container} has one pod", values=values)

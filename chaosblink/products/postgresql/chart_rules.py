@@ -1,13 +1,11 @@
-"""Checks a Helm chart's PostgreSQL for high availability, with repairs for Bitnami's postgresql-ha and CloudNativePG.
+"""Checks whether a Helm chart's PostgreSQL will fail over, from its rendered manifests (the *release*).
 
-`chaosblink conformance` applies these rules to the rendered manifests (a *release*), without a cluster. Each yields
-`HOLDS` for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the manifests do not tell.
+Each rule yields `HOLDS` (None) for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the
+manifests do not tell. A violation's `settings` are patterns that locate its cause in the chart.
 
-- `release.sets("postgresql")` has the server containers of each replicated cluster.
-- A container's `everything` is its command, variables and files as one text. `unseen` names configuration that comes
-  from outside the manifests.
-- A workload's `operated` is the custom resource from which an operator would create it; empty for other workloads.
-- `release.repair(workload, name)` returns the Helm values from `_repairs` that would fix a violation.
+A container's `searchable_text` is its command, variables and files together. Its `unseen_settings` names a ConfigMap
+or Secret that it uses, but that the manifests lack. CloudNativePG's pods are not in the manifests, so we make up a
+workload for them, whose `custom_resource` is the `Cluster`. For other workloads, that is empty.
 """
 
 from __future__ import annotations
@@ -17,25 +15,25 @@ from collections.abc import Iterator
 from typing import Any
 
 from chaosblink.components.rules import Unexamined
-from chaosblink.conformance.charts.failover_rules import misdirected
+from chaosblink.conformance.charts.leaders import check_clients_follow_leader
 from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, text_at, texts_at
-from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.release import CUSTOM_RESOURCE_KEY, Container
 from chaosblink.conformance.charts.rules import (
     HOLDS,
-    REPLICAS,
+    REPLICAS_PATTERN,
     ChartFindings,
     ChartRelease,
     ChartSupport,
     Undecided,
-    Values,
     Violation,
     chart_rule,
-    names_of,
     pod_count,
+    workload_names,
 )
+from chaosblink.products.postgresql.chart_repairs import commits_alone_if_needed, is_bitnami_repmgr, repairs_for
 from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER
 
-KILL, ISOLATE = "postgresql-primary-kill", "postgresql-primary-isolate"
+KILL_EXPERIMENT, ISOLATE_EXPERIMENT = "postgresql-primary-kill", "postgresql-primary-isolate"
 """The experiments that would prove a violation on a real cluster."""
 _MANAGER = re.compile("(?i)repmgr|patroni|spilo|pg_autoctl|stolon")
 _STANDBY_NAMES = re.compile(r"""synchronous_standby_names["']? *(?:=|:|TO) *["']?(?:(?:ANY|FIRST) +)?"?([^\s'"])""")
@@ -61,58 +59,22 @@ def _objects_of_operator(resource: Object) -> list[dict[str, Any]]:
     all_labels = texts_at(metadata, "labels") | texts_at(resource.spec, "inheritedMetadata", "labels") | labels
     template = {"metadata": {"labels": all_labels}, "spec": {"containers": [container]}}
     spec = {"replicas": int_at(resource.spec, "instances", default=1), "template": template}
-    pods = {"kind": "StatefulSet", "metadata": metadata, "spec": spec, "operated": resource.data}
+    pods = {"kind": "StatefulSet", "metadata": metadata, "spec": spec, CUSTOM_RESOURCE_KEY: resource.data}
     primary = labels | {"cnpg.io/instanceRole": "primary"}
     return [pods, service("-rw", primary), service("-ro", labels), service("-r", labels)]
 
 
-def _repairs(workload: Workload) -> dict[str, Values]:
-    """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
-    if workload.comes_from("cluster.yaml") and workload.labels.get("app.kubernetes.io/part-of") == "cloudnative-pg":
-        synchronous_one = {"method": "any", "number": 1}
-        if _commits_alone_if_needed(workload):
-            synchronous_one["dataDurability"] = "required"
-        cluster: dict[str, Values] = {
-            "three": {"instances": 3},
-            "synchronous": {"instances": max(3, workload.replicas), "postgresql": {"synchronous": synchronous_one}},
-            "apart": {"affinity": {"enablePodAntiAffinity": True}},
-            "budget": {"enablePDB": True},
-            "fsync": {"postgresql": {"parameters": {"fsync": "on"}}},
-        }
-        return {name: {"cluster": values} for name, values in cluster.items()}
-    if workload.comes_from("pgpool/deployment.yaml"):
-        token = {"automountServiceAccountToken": True}
-        return {"vault-injection": {"pgpool": token}, "poolers": {"pgpool": {"replicaCount": 2}}}
-    if not (workload.comes_from("postgresql/statefulset.yaml") and _is_bitnami_repmgr(workload.containers[0])):
-        return {}
-    names = ", ".join(f'"{workload.name}-{n}"' for n in range(workload.replicas))
-    scripts = {"synchronous.sql": f"ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ({names})';\n"}
-    return {
-        "three": {"postgresql": {"replicaCount": 3}},
-        "synchronous": {"postgresql": {"initdbScripts": scripts}},
-        "fencing": {"postgresql": {"repmgrFenceOldPrimary": True}},
-        "persistence": {"persistence": {"enabled": True}},
-        "chart-budgets": {"postgresql": {"pdb": {"create": True, "maxUnavailable": 1, "minAvailable": ""}}},
-        "chart-placement": {"postgresql": {"podAntiAffinityPreset": "hard"}},
-        "vault-injection": {"postgresql": {"automountServiceAccountToken": True}},
-    }
-
-
-def _is_bitnami_repmgr(server: Container) -> bool:
-    return bool(server.variable("REPMGR_PARTNER_NODES"))
-
-
 CHART_SUPPORT = ChartSupport(
-    {"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
-    _repairs,
-    _objects_of_operator,
+    address_patterns={"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
+    repairs=repairs_for,
+    objects_of_operator=_objects_of_operator,
     images=("postgres(ql)?", "postgis", "pgvector", "timescaledb(-ha)?"),
 )
 
 
 def _clusters(release: ChartRelease, least_pods: int = 2) -> Iterator[tuple[Container, list[Container]]]:
     """Yield each cluster that is large enough: the container with most replicas, and all containers that hold data."""
-    for servers in release.sets("postgresql"):
+    for servers in release.clusters_of_kind("postgresql"):
         data = [container for container in servers if container.variable("REPMGR_NODE_TYPE") != "witness"]
         if pod_count(data) >= least_pods:
             yield max(data, key=lambda container: container.workload.replicas), data
@@ -121,20 +83,17 @@ def _clusters(release: ChartRelease, least_pods: int = 2) -> Iterator[tuple[Cont
 def _is_off(server: Container, name: str) -> bool:
     """Return whether a setting's last value in CloudNativePG's parameters, the files or the options is off."""
     # `name = value` in a file, `PREFIX_NAME[_MODE]=value` in a variable, or `-c name=value` in the command
-    written = re.findall(rf"""(?im)(?:^[ \t]*(?:\w+_)?|-c ){name}(?:_mode)? *[=:] *["']?(\w+)""", server.everything)
-    value = text_at(server.workload.operated, "spec", "postgresql", "parameters", name) or "".join(written[-1:])
+    written = re.findall(
+        rf"""(?im)(?:^[ \t]*(?:\w+_)?|-c ){name}(?:_mode)? *[=:] *["']?(\w+)""", server.searchable_text
+    )
+    value = text_at(server.workload.custom_resource, "spec", "postgresql", "parameters", name) or "".join(written[-1:])
     return value.lower() in ("off", "local", "false", "no", "0")
-
-
-def _commits_alone_if_needed(workload: Workload) -> bool:
-    """Return whether CloudNativePG lets a primary commit alone when it has lost its standbys."""
-    return text_at(workload.operated, "spec", "postgresql", "synchronous", "dataDurability") == "preferred"
 
 
 def _may_hide_settings(server: Container) -> bool:
     """Return whether settings may come from somewhere that the manifests do not show."""
     is_known = re.fullmatch("postgres(ql)?(-repmgr)?|postgis|timescaledb", server.image)
-    return bool(server.unseen or not is_known or server.spec.get("command"))
+    return bool(server.unseen_settings or not is_known or server.spec.get("command"))
 
 
 @chart_rule(
@@ -143,37 +102,37 @@ def _may_hide_settings(server: Container) -> bool:
     "PostgreSQL has a standby that outlives the primary's node",
     effect="the database is down for as long as that server is",
     fix="run three servers under a failover manager",
-    experiment=KILL,
-    settings=(REPLICAS,),
+    experiment=KILL_EXPERIMENT,
+    settings=(REPLICAS_PATTERN,),
 )
 def candidate(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release, least_pods=1):
         workload = server.workload
-        if server.words[:1] == ["sleep"]:
+        if server.command_line[:1] == ["sleep"]:
             yield Violation(
                 f"{server} runs `sleep` instead of PostgreSQL",
                 "turn off the diagnostic mode",
                 usual_key="diagnosticMode.enabled",
             )
         if pod_count(servers) == 1:
-            yield Violation(f"{server} has one server", values=release.repair(workload, "three"))
+            yield Violation(f"{server} has one server", values=release.repair_values(workload, "three"))
             continue
         yield HOLDS
-        spec = mapping_at(workload.operated, "spec")
+        spec = mapping_at(workload.custom_resource, "spec")
         is_spread = mapping_at(spec, "affinity", "additionalPodAntiAffinity") or spec.get("topologySpreadConstraints")
         if text_at(spec, "affinity", "enablePodAntiAffinity") == "false" and not is_spread:
             why = f"nothing keeps the pods of {server} apart"
             yield Violation(
                 why,
                 "set `enablePodAntiAffinity: true`",
-                release.repair(workload, "apart"),
+                release.repair_values(workload, "apart"),
                 settings=("enablePodAntiAffinity",),
             )
         if text_at(spec, "enablePDB") == "false" and not release.selecting(workload, "PodDisruptionBudget"):
             yield Violation(
                 f"{server} has no disruption budget",
                 "set `enablePDB: true`",
-                release.repair(workload, "budget"),
+                release.repair_values(workload, "budget"),
                 settings=("enablePDB",),
             )
 
@@ -184,23 +143,23 @@ def candidate(release: ChartRelease) -> ChartFindings:
     "A failover manager promotes a standby",
     effect="no standby takes over",
     fix="use Patroni, CloudNativePG or repmgr",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
 )
 def manager(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release):
-        everything = "\n".join(container.everything for container in server.workload.containers)
+        everything = "\n".join(container.searchable_text for container in server.workload.containers)
         if re.search(r"(?im)^(REPMGR_)?failover\s*=\s*'?manual", everything):
             yield Violation(
                 f"repmgr's failover is manual in {server}",
                 "set it to `automatic`",
                 settings=(r"(?i)failover(?=\s*[=:])",),
             )
-        elif server.workload.operated or _MANAGER.search(everything):
+        elif server.workload.custom_resource or _MANAGER.search(everything):
             yield HOLDS
         elif _may_hide_settings(server) and not server.variable("POSTGRES(QL)?_REPLICATION_MODE"):
             yield Undecided(f"{server} shows no failover manager that BlinkChaos knows")
         else:
-            yield Violation(f"there is no failover manager in {names_of(servers)}")
+            yield Violation(f"there is no failover manager in {workload_names(servers)}")
 
 
 @chart_rule(
@@ -209,23 +168,28 @@ def manager(release: ChartRelease) -> ChartFindings:
     "repmgr has a majority without the primary",
     effect="the standby cannot tell a dead primary from a partition, so both may lead",
     fix="run three servers, or add a witness",
-    experiment=ISOLATE,
-    settings=(REPLICAS,),
+    experiment=ISOLATE_EXPERIMENT,
+    settings=(REPLICAS_PATTERN,),
 )
 def quorum(release: ChartRelease) -> ChartFindings:
-    for servers in release.sets("postgresql"):
-        if "repmgr" in servers[0].everything.lower() and pod_count(servers) > 1:
-            why, values = f"{names_of(servers)} has only two repmgr nodes", release.repair(servers[0].workload, "three")
+    for servers in release.clusters_of_kind("postgresql"):
+        if "repmgr" in servers[0].searchable_text.lower() and pod_count(servers) > 1:
+            why, values = (
+                f"{workload_names(servers)} has only two repmgr nodes",
+                release.repair_values(servers[0].workload, "three"),
+            )
             yield HOLDS if pod_count(servers) > 2 else Violation(why, values=values)
 
 
 def _standbys_per_commit(server: Container) -> int:
     """Return for how many standbys a commit waits."""
-    if cluster := mapping_at(server.workload.operated, "spec"):
+    if cluster := mapping_at(server.workload.custom_resource, "spec"):
         return int_at(cluster, "postgresql", "synchronous", "number") or int_at(cluster, "maxSyncReplicas")
-    if match := _STANDBY_NAMES.search(server.everything):
+    if match := _STANDBY_NAMES.search(server.searchable_text):
         return int(match[1]) if match[1] in "123456789" else 1
-    has_patronis_mode = re.search(r"""(?i)synchronous_mode["']?\s*[:=]\s*["']?(true|on|quorum)""", server.everything)
+    has_patronis_mode = re.search(
+        r"""(?i)synchronous_mode["']?\s*[:=]\s*["']?(true|on|quorum)""", server.searchable_text
+    )
     return 1 if has_patronis_mode else 0
 
 
@@ -235,13 +199,13 @@ def _standbys_per_commit(server: Container) -> int:
     "A commit waits for a standby",
     effect="a failover or a partition loses acknowledged writes",
     fix="make commits wait for one standby",
-    experiment=ISOLATE,
+    experiment=ISOLATE_EXPERIMENT,
     settings=("synchronous_(mode|standby_names)(?!_)",),
 )
 def synchronous(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
         workload = server.workload
-        values = release.repair(workload, "synchronous")
+        values = release.repair_values(workload, "synchronous")
         is_bitnami_sync = server.variable("POSTGRES(QL)?_NUM_SYNCHRONOUS_REPLICAS").strip("0")
         if _is_off(server, "synchronous_commit"):
             yield Violation(
@@ -249,16 +213,20 @@ def synchronous(release: ChartRelease) -> ChartFindings:
                 "set it to `on`",
                 settings=("synchronous_commit",),
             )
-        elif _commits_alone_if_needed(workload):
+        elif commits_alone_if_needed(workload):
             why = f"with `dataDurability: preferred`, {server} commits alone when it has lost its standbys"
             yield Violation(why, "set it to `required`", values, settings=("dataDurability",))
-        elif _standbys_per_commit(server) or (is_bitnami_sync and not _is_bitnami_repmgr(server)):
+        elif _standbys_per_commit(server) or (is_bitnami_sync and not is_bitnami_repmgr(server)):
             yield HOLDS
         elif is_bitnami_sync:
             why = f"`syncReplication` configures only the first start of the first primary of {server}"
             yield Violation(why, values=values)
-        elif server.unseen or (_may_hide_settings(server) and not re.search("(?i)patroni|spilo", server.everything)):
-            yield Undecided(f"{server} may get `synchronous_standby_names` from {server.unseen or 'its image'}")
+        elif server.unseen_settings or (
+            _may_hide_settings(server) and not re.search("(?i)patroni|spilo", server.searchable_text)
+        ):
+            yield Undecided(
+                f"{server} may get `synchronous_standby_names` from {server.unseen_settings or 'its image'}"
+            )
         else:
             yield Violation(f"{server} replicates asynchronously", values=values)
 
@@ -269,19 +237,19 @@ def synchronous(release: ChartRelease) -> ChartFindings:
     "A new primary has enough standbys for its commits",
     effect="after a failover, commits wait until the old primary is back",
     fix="add a server, or wait for fewer standbys",
-    experiment=KILL,
-    settings=(REPLICAS,),
+    experiment=KILL_EXPERIMENT,
+    settings=(REPLICAS_PATTERN,),
 )
 def spare_standby(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release):
-        cnpg_setting = mapping_at(server.workload.operated, "spec", "postgresql", "synchronous")
-        cnpg_waits = cnpg_setting and not _commits_alone_if_needed(server.workload)
-        patroni_waits = re.search(r"synchronous_mode_strict\W+true", server.everything)
-        never_commits_alone = cnpg_waits or patroni_waits or _STANDBY_NAMES.search(server.everything)
+        cnpg_setting = mapping_at(server.workload.custom_resource, "spec", "postgresql", "synchronous")
+        cnpg_waits = cnpg_setting and not commits_alone_if_needed(server.workload)
+        patroni_waits = re.search(r"synchronous_mode_strict\W+true", server.searchable_text)
+        never_commits_alone = cnpg_waits or patroni_waits or _STANDBY_NAMES.search(server.searchable_text)
         needed = _standbys_per_commit(server)
         if needed and never_commits_alone:
             why = f"a commit in {server} waits for {needed} of {pod_count(servers) - 1} standbys"
-            values = release.repair(server.workload, "synchronous" if cnpg_setting else "three")
+            values = release.repair_values(server.workload, "synchronous" if cnpg_setting else "three")
             standbys_after_failover = pod_count(servers) - 2
             yield HOLDS if needed <= standbys_after_failover else Violation(why, values=values)
 
@@ -292,15 +260,15 @@ def spare_standby(release: ChartRelease) -> ChartFindings:
     "repmgr stops a primary that has lost its standbys",
     effect="after a partition two primaries take writes, and those of one are lost",
     fix="turn on the fencing of the old primary",
-    experiment=ISOLATE,
+    experiment=ISOLATE_EXPERIMENT,
     settings=("REPMGR_FENCE_OLD_PRIMARY",),
 )
 def fencing(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
-        if _is_bitnami_repmgr(server):
+        if is_bitnami_repmgr(server):
             yield Unexamined(f"whether an old primary of {server} leads again, which no value of that chart prevents")
             if server.variable("REPMGR_FENCE_OLD_PRIMARY") not in ("yes", "true"):
-                values = release.repair(server.workload, "fencing")
+                values = release.repair_values(server.workload, "fencing")
                 yield Violation(f"{server} does not fence an old primary", values=values)
 
 
@@ -316,14 +284,17 @@ def persistence(release: ChartRelease) -> ChartFindings:
     for server in (container for _, servers in _clusters(release, least_pods=1) for container in servers):
         workload = server.workload
         yield HOLDS  # it was examined; a violation below outweighs this
-        is_on_volume_claim = workload.operated or server.keeps()
+        is_on_volume_claim = workload.custom_resource or server.has_persistent_volume()
         if not is_on_volume_claim:
             yield Violation(
-                f"the data of {server} is on no volume claim", values=release.repair(workload, "persistence")
+                f"the data of {server} is on no volume claim", values=release.repair_values(workload, "persistence")
             )
         if _is_off(server, "fsync"):
             yield Violation(
-                f"`fsync` is off in {server}", "set it to `on`", release.repair(workload, "fsync"), settings=("fsync",)
+                f"`fsync` is off in {server}",
+                "set it to `on`",
+                release.repair_values(workload, "fsync"),
+                settings=("fsync",),
             )
 
 
@@ -333,25 +304,33 @@ def persistence(release: ChartRelease) -> ChartFindings:
     "The clients' address follows PostgreSQL's primary",
     effect="writes do not reach the primary",
     fix="connect through the pooler, or through the Service for the primary",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
 )
 def service(release: ChartRelease) -> ChartFindings:
     # These clients use a Service that also leads to standbys.
-    for workload, violation in misdirected(release, "postgresql", ""):
+    for workload, violation in check_clients_follow_leader(release, "postgresql"):
         finds_primary = any(
-            re.search("target_session_attrs|targetServerType", container.everything)
+            re.search("target_session_attrs|targetServerType", container.searchable_text)
             for container in workload.containers
         )
-        only_reads = all(re.search("pg_dump|pg_basebackup", container.everything) for container in workload.containers)
+        only_reads = all(
+            re.search("pg_dump|pg_basebackup", container.searchable_text) for container in workload.containers
+        )
         yield HOLDS if finds_primary or only_reads else violation
     if not any(_clusters(release)):
         return
     for workload in release.workloads:
         is_pooler = any(_POOLER.fullmatch(container.image) for container in workload.containers)
-        if is_pooler and all(container.is_in_front for container in workload.containers) and not workload.is_job:
+        if (
+            is_pooler
+            and all(container.is_proxy_or_exporter for container in workload.containers)
+            and not workload.is_job
+        ):
             why = f"{workload} has one pod, and all clients of that pooler depend on it"
             yield (
-                Violation(why, "run two poolers", release.repair(workload, "poolers"), settings=(REPLICAS,))
+                Violation(
+                    why, "run two poolers", release.repair_values(workload, "poolers"), settings=(REPLICAS_PATTERN,)
+                )
                 if workload.replicas == 1
                 else HOLDS
             )

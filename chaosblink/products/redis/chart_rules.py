@@ -1,13 +1,11 @@
-"""Checks a Helm chart's Redis, Valkey and Sentinel for high availability, with repairs for Bitnami and for redis-ha.
+"""Checks whether a Helm chart's Redis or Valkey will fail over, from its rendered manifests (the *release*).
 
-`chaosblink conformance` applies these rules to the rendered manifests (a *release*), without a cluster. Each yields
-`HOLDS` (None) for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the manifests do not
-tell. A violation's `settings` are patterns that locate its cause in the chart.
+Each rule yields `HOLDS` (None) for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the
+manifests do not tell. A violation's `settings` are patterns that locate its cause in the chart.
 
-- `release.sets("redis")` has the server containers of each master with its replicas.
-- A container's `everything` is its command, variables and files as one text, and `readable` its files by path. `unseen`
-  names configuration that comes from outside the manifests.
-- `release.repair(workload, name)` returns the Helm values from `_repairs` that would fix a violation.
+A *cluster* is one master with its replicas.
+A container's `searchable_text` is its command, variables and files together. Its `unseen_settings` names a ConfigMap
+or Secret that it uses, but that the manifests lack.
 """
 
 from __future__ import annotations
@@ -17,24 +15,24 @@ from collections.abc import Iterator
 
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts.container_settings import Value
-from chaosblink.conformance.charts.failover_rules import electors_of, misdirected
-from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.leaders import check_clients_follow_leader, electors_of
+from chaosblink.conformance.charts.release import Container
 from chaosblink.conformance.charts.rules import (
     HOLDS,
-    REPLICAS,
+    REPLICAS_PATTERN,
     ChartFindings,
     ChartRelease,
     ChartSupport,
     Undecided,
-    Values,
     Violation,
     chart_rule,
-    names_of,
     pod_count,
+    workload_names,
 )
+from chaosblink.products.redis.chart_repairs import repairs_for
 from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER
 
-KILL, ISOLATE = "redis-master-kill", "redis-master-isolate"
+KILL_EXPERIMENT, ISOLATE_EXPERIMENT = "redis-master-kill", "redis-master-isolate"
 """The experiments that would prove a violation on a real cluster."""
 _NEEDS_A_REPLICA = "min-(?:replicas|slaves)-to-write"
 _USES_SENTINELS = re.compile(r"""(?i)\b26379\b|sentinels?(_?enabled)?["']?[=:] *["']?(true|yes|1)\b""")
@@ -44,49 +42,9 @@ _RENAMED_FAILOVER_COMMAND = re.compile(
 """The commands of the transaction with which Sentinel promotes a replica. It fails if one of them is unknown."""
 _LONGEST_WAIT_MS = 120_000
 """The longest `down-after-milliseconds` that passes: twice the default of Bitnami's charts."""
-_OWN_SETTINGS = re.compile(r"supplied replica configuration:\n(?:\w.*\n)*?(?!rename-command|min-replicas|# End).")
-"""Finds a line in Bitnami's replica.conf that the user has supplied, other than those of our own repair."""
-_BITNAMI_TEMPLATES = ("sentinel/statefulset.yaml", "master/application.yaml", "primary/application.yaml")
-
-
-def _repairs(workload: Workload) -> dict[str, Values]:
-    """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
-    count = max(3, workload.replicas)
-    if workload.comes_from("redis-ha-statefulset.yaml"):
-        return {
-            "sentinels": {"replicas": count, "sentinel": {"quorum": count // 2 + 1}},
-            "replica": {"replicas": count, "redis": {"config": {"min-replicas-to-write": 1}}},
-            "volume": {"persistentVolume": {"enabled": True}},
-            "chart-budgets": {"podDisruptionBudget": {"maxUnavailable": 1}},
-        }
-    if (
-        not any(map(workload.comes_from, _BITNAMI_TEMPLATES))
-        or "/opt/bitnami/" not in workload.containers[0].everything
-    ):
-        return {}
-    budget = {"create": True, "maxUnavailable": 1, "minAvailable": ""}
-    sentinel = {"enabled": True, "quorum": count // 2 + 1}
-    enable_sentinels = {"architecture": "replication", "sentinel": sentinel, "replica": {"replicaCount": count}}
-    main = workload.containers[0]
-    # Before version 19 of the chart, the budget is a key of the top level.
-    is_old = main.image == "redis" and "/opt/bitnami/redis/etc" in main.mounts and "empty-dir" not in workload.volumes
-    needs_a_replica = {"replicaCount": count, "configuration": "min-replicas-to-write 1\nmin-replicas-max-lag 2\n"}
-    with_sentinels: dict[str, Values] = {
-        "replica": {"replica": needs_a_replica},
-        "volume": {"replica": {"persistence": {"enabled": True}}},
-        "chart-budgets": {"pdb": budget} if is_old else {"replica": {"pdb": budget}},
-        "chart-placement": {"replica": {"podAntiAffinityPreset": "hard"}},
-        "vault-injection": {"replica": {"automountServiceAccountToken": True}},
-    }
-    if _OWN_SETTINGS.search("\n".join(workload.containers[0].readable.values())):
-        del with_sentinels["replica"]  # it would replace the user's own `configuration`
-    has_sentinels = workload.comes_from(_BITNAMI_TEMPLATES[0])
-    return {"sentinels": enable_sentinels} | (with_sentinels if has_sentinels else {})
-
-
 CHART_SUPPORT = ChartSupport(
-    {"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"},
-    _repairs,
+    address_patterns={"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"},
+    repairs=repairs_for,
     need_a_majority=("sentinel",),
     images=("redis(-stack(-server)?)?", "valkey", "keydb"),
 )
@@ -94,16 +52,18 @@ CHART_SUPPORT = ChartSupport(
 
 def _setting(server: Container, name: str) -> str | None:
     """Return a setting's last value in the files, or in the options, which win."""
-    files = [content for path, content in server.readable.items() if path.endswith(".conf") and "sentinel" not in path]
+    files = [
+        content for path, content in server.file_texts.items() if path.endswith(".conf") and "sentinel" not in path
+    ]
     found = re.findall(rf"(?im)^[ \t]*{name}[ \t]+(.*)$", "\n".join(files))
-    found += re.findall(rf"""--{name}["']? +["']?([^\s"']*)""", server.everything)
+    found += re.findall(rf"""--{name}["']? +["']?([^\s"']*)""", server.searchable_text)
     return found[-1].strip("\"' ") if found else None
 
 
 def _undecided_if_hidden(server: Container) -> Undecided | None:
     """Return `Undecided` if a server's settings come from a file or a script that the manifests lack, or else HOLDS."""
-    names_a_file = re.search(r"\.(conf|sh)\b", " ".join(server.words)) and not server.readable
-    source = server.unseen or ("its image" if names_a_file else "")
+    names_a_file = re.search(r"\.(conf|sh)\b", " ".join(server.command_line)) and not server.file_texts
+    source = server.unseen_settings or ("its image" if names_a_file else "")
     return Undecided(f"{server} gets its settings from {source}") if source else None
 
 
@@ -113,13 +73,13 @@ def _is_cluster(server: Container) -> bool:
 
 def _check_reachable(server: Container) -> Violation | Undecided | None:
     """Return a violation if no other pod can reach a server or a Sentinel."""
-    if server.words[:1] == ["sleep"]:
+    if server.command_line[:1] == ["sleep"]:
         return Violation(
             f"{server} runs `sleep` instead of its server",
             "turn off the diagnostic mode",
             usual_key="diagnosticMode.enabled",
         )
-    binds = " ".join(re.findall(r"\bbind +(.*?)(?: --|$)", server.everything, re.MULTILINE)).split()
+    binds = " ".join(re.findall(r"\bbind +(.*?)(?: --|$)", server.searchable_text, re.MULTILINE)).split()
     is_tunnelled = any(re.search("tunnel|proxy|envoy", container.image) for container in server.workload.containers)
     only_loopback = binds and all(re.match(r"""["'-]*(127\.|::1\b|localhost)""", address) for address in binds)
     if only_loopback and not is_tunnelled:
@@ -129,9 +89,9 @@ def _check_reachable(server: Container) -> Violation | Undecided | None:
     return HOLDS
 
 
-def _sets_with_sentinels(release: ChartRelease) -> Iterator[tuple[list[Container], list[Container]]]:
-    """Yield each set of servers that has a replica and Sentinels, and those Sentinels."""
-    for servers in release.sets("redis"):
+def _clusters_with_sentinels(release: ChartRelease) -> Iterator[tuple[list[Container], list[Container]]]:
+    """Yield each cluster that has a replica and Sentinels, and those Sentinels."""
+    for servers in release.clusters_of_kind("redis"):
         if pod_count(servers) > 1 and (sentinels := electors_of(release, servers, "sentinel")):
             yield servers, sentinels
 
@@ -142,27 +102,29 @@ def _sets_with_sentinels(release: ChartRelease) -> Iterator[tuple[list[Container
     "Redis has a replica, and Sentinels that promote it",
     effect="Redis takes no writes for as long as its master is down",
     fix="run three servers with Sentinels; if it is only a cache, turn this rule off",
-    experiment=KILL,
-    settings=(REPLICAS,),
+    experiment=KILL_EXPERIMENT,
+    settings=(REPLICAS_PATTERN,),
 )
 def candidate(release: ChartRelease) -> ChartFindings:
-    for servers in release.sets("redis"):
-        values = next(filter(None, (release.repair(container.workload, "sentinels") for container in servers)), None)
+    for servers in release.clusters_of_kind("redis"):
+        values = next(
+            filter(None, (release.repair_values(container.workload, "sentinels") for container in servers)), None
+        )
         if _is_cluster(servers[0]):
             yield Undecided(f"{servers[0]} is a Redis Cluster, which BlinkChaos does not judge")
         elif pod_count(servers) == 1:
-            yield Violation(f"{names_of(servers)} has one server", values=values)
+            yield Violation(f"{workload_names(servers)} has one server", values=values)
         elif pod_count(servers) and not electors_of(release, servers, "sentinel"):
-            yield Violation(f"no Sentinel watches {names_of(servers)}", values=values)
+            yield Violation(f"no Sentinel watches {workload_names(servers)}", values=values)
         elif all(_setting(container, "(?:replica|slave)-priority") == "0" for container in servers):
             yield Violation(
-                f"every server of {names_of(servers)} has `replica-priority 0`",
+                f"every server of {workload_names(servers)} has `replica-priority 0`",
                 "raise the priority",
                 settings=("(replica|slave)-priority",),
             )
         else:
             yield HOLDS
-    for servers, sentinels in _sets_with_sentinels(release):
+    for servers, sentinels in _clusters_with_sentinels(release):
         yield from map(_check_reachable, [*servers, *sentinels])
         for server in servers:
             yield from _check_renamed_commands(server, sentinels[0])
@@ -170,8 +132,8 @@ def candidate(release: ChartRelease) -> ChartFindings:
 
 def _check_renamed_commands(server: Container, sentinel: Container) -> ChartFindings:
     """Yield each command of a failover that a server has renamed without telling its Sentinels."""
-    for name in map(str.upper, _RENAMED_FAILOVER_COMMAND.findall(server.everything)):
-        if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinel.everything):
+    for name in map(str.upper, _RENAMED_FAILOVER_COMMAND.findall(server.searchable_text)):
+        if not re.search(rf"""(?i)sentinel rename-command \S+ ["']?{name}\b""", sentinel.searchable_text):
             yield _undecided_if_hidden(sentinel) or Violation(
                 f"{server} disables or renames {name}, which the Sentinels need to promote a replica",
                 "keep that command, and deny it to clients with an ACL",
@@ -182,7 +144,9 @@ def _check_renamed_commands(server: Container, sentinel: Container) -> ChartFind
 
 def _quorum(sentinel: Container) -> int:
     """Return the quorum in a Sentinel's configuration; 0 if the manifests do not show it."""
-    match = re.search(r"(?im)sentinel monitor \S+ \S+ \S+ (\d{1,3})\b|^\w*QUORUM=[\"']?(\d{1,3})", sentinel.everything)
+    match = re.search(
+        r"(?im)sentinel monitor \S+ \S+ \S+ (\d{1,3})\b|^\w*QUORUM=[\"']?(\d{1,3})", sentinel.searchable_text
+    )
     return int(match[1] or match[2]) if match else 0
 
 
@@ -192,12 +156,12 @@ def _quorum(sentinel: Container) -> int:
     "The Sentinels agree on a failover in time, without one of them",
     effect="no replica is promoted, or only after minutes",
     fix="run at least three Sentinels, with a majority as their quorum",
-    experiment=ISOLATE,
-    settings=(REPLICAS, "sentinel monitor .*?6379"),  # a kill spares the Sentinel in the master's pod
+    experiment=ISOLATE_EXPERIMENT,
+    settings=(REPLICAS_PATTERN, "sentinel monitor .*?6379"),  # a kill spares the Sentinel in the master's pod
 )
 def quorum(release: ChartRelease) -> ChartFindings:
-    for servers, sentinels in _sets_with_sentinels(release):
-        waits = re.findall(r"(?i)down.after.milliseconds(?:=| \S+ )(\d{1,12})\b", sentinels[0].everything)
+    for servers, sentinels in _clusters_with_sentinels(release):
+        waits = re.findall(r"(?i)down.after.milliseconds(?:=| \S+ )(\d{1,12})\b", sentinels[0].searchable_text)
         if waits and (wait_ms := min(map(int, waits))) > _LONGEST_WAIT_MS:
             why = f"the Sentinels of {sentinels[0]} wait {wait_ms // 1000} s for a dead master"
             yield Violation(
@@ -210,12 +174,12 @@ def quorum(release: ChartRelease) -> ChartFindings:
         configured = _quorum(sentinels[0])
         needed = max(configured, count // 2 + 1)  # a failover also needs a majority
         if count - 1 >= needed:
-            shows_configuration = configured or "sentinel monitor" in sentinels[0].everything
+            shows_configuration = configured or "sentinel monitor" in sentinels[0].searchable_text
             yield HOLDS if shows_configuration else _undecided_if_hidden(sentinels[0])
             continue
         lost = "pod" if sentinels[0].workload is servers[0].workload else "node"
-        why = f"a failover needs a quorum of {needed} of the {count} Sentinels in {names_of(sentinels)}"
-        values = release.repair(sentinels[0].workload, "sentinels")
+        why = f"a failover needs a quorum of {needed} of the {count} Sentinels in {workload_names(sentinels)}"
+        values = release.repair_values(sentinels[0].workload, "sentinels")
         yield Violation(f"{why}, but the master's {lost} can take one with it", values=values)
 
 
@@ -233,11 +197,11 @@ def _password(container: Container, infix: str = "") -> Value | None:
     "The replicas and the Sentinels have the master's password",
     effect="nothing replicates, and nothing fails over",
     fix="take all of these passwords from one Secret",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
     settings=("(master|primary)auth",),
 )
 def masterauth(release: ChartRelease) -> ChartFindings:
-    for servers in (one for one in release.sets("redis") if pod_count(one) > 1):
+    for servers in (one for one in release.clusters_of_kind("redis") if pod_count(one) > 1):
         sentinels = electors_of(release, servers, "sentinel")
         for server in servers:
             yield _undecided_if_hidden(server)
@@ -254,8 +218,8 @@ def _check_password_settings(server: Container, sentinels: list[Container]) -> C
     if not required:
         return
     sent = _setting(server, "(?:master|primary)auth")
-    replicates = bool(sentinels) or re.search("(replica|slave)of", server.everything)
-    may_send = _undecided_if_hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.everything)
+    replicates = bool(sentinels) or re.search("(replica|slave)of", server.searchable_text)
+    may_send = _undecided_if_hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.searchable_text)
     if replicates and not may_send:
         yield Violation(
             f"{server} has `requirepass`, but no `masterauth`",
@@ -266,7 +230,7 @@ def _check_password_settings(server: Container, sentinels: list[Container]) -> C
     if sent and sent != required and not _setting(server, "masteruser") and are_literals:
         yield Violation(f"`requirepass` and `masterauth` of {server} differ")
     for sentinel in sentinels:
-        if "sentinel monitor" in sentinel.everything and "auth-pass" not in sentinel.everything:
+        if "sentinel monitor" in sentinel.searchable_text and "auth-pass" not in sentinel.searchable_text:
             yield Violation(
                 f"the Sentinels of {sentinel} have no `auth-pass`",
                 "give them the master's password",
@@ -291,14 +255,14 @@ def _compare_passwords(server: Container, own: Value | None, others: dict[str, V
     "A master without a replica stops taking writes",
     effect="a master that is cut off acknowledges writes until the partition ends, and all of them are lost",
     fix="set `min-replicas-to-write 1` and `min-replicas-max-lag 2`",
-    experiment=ISOLATE,
+    experiment=ISOLATE_EXPERIMENT,
     settings=(_NEEDS_A_REPLICA,),
     usual_key="replica.configuration",
 )
 def lone_master(release: ChartRelease) -> ChartFindings:
-    for server in (container for servers, _ in _sets_with_sentinels(release) for container in servers):
+    for server in (container for servers, _ in _clusters_with_sentinels(release) for container in servers):
         if _setting(server, _NEEDS_A_REPLICA) in (None, "0"):
-            values = release.repair(server.workload, "replica")
+            values = release.repair_values(server.workload, "replica")
             yield _undecided_if_hidden(server) or Violation(f"{server} has no `min-replicas-to-write`", values=values)
         else:
             yield HOLDS
@@ -310,15 +274,15 @@ def lone_master(release: ChartRelease) -> ChartFindings:
     "A new master has enough replicas to take writes",
     effect="after a failover, the new master refuses writes until the old one is back",
     fix="add a server, or lower `min-replicas-to-write`",
-    experiment=KILL,
-    settings=(REPLICAS, _NEEDS_A_REPLICA),
+    experiment=KILL_EXPERIMENT,
+    settings=(REPLICAS_PATTERN, _NEEDS_A_REPLICA),
 )
 def spare_replica(release: ChartRelease) -> ChartFindings:
-    for servers, _ in _sets_with_sentinels(release):
+    for servers, _ in _clusters_with_sentinels(release):
         needed = _setting(servers[0], _NEEDS_A_REPLICA) or ""
         if re.fullmatch("[1-9][0-9]?", needed):
-            why = f"a master of {names_of(servers)} needs {needed} of its {pod_count(servers) - 1} replicas"
-            values = release.repair(servers[0].workload, "replica")
+            why = f"a master of {workload_names(servers)} needs {needed} of its {pod_count(servers) - 1} replicas"
+            values = release.repair_values(servers[0].workload, "replica")
             replicas_after_failover = pod_count(servers) - 2
             yield HOLDS if int(needed) <= replicas_after_failover else Violation(why, values=values)
 
@@ -332,10 +296,10 @@ def spare_replica(release: ChartRelease) -> ChartFindings:
     experiment="redis-master-restart",
 )
 def persistence(release: ChartRelease) -> ChartFindings:
-    for server in (container for servers, _ in _sets_with_sentinels(release) for container in servers):
-        is_on_volume_claim = server.keeps()
+    for server in (container for servers, _ in _clusters_with_sentinels(release) for container in servers):
+        is_on_volume_claim = server.has_persistent_volume()
         if not is_on_volume_claim:
-            values = release.repair(server.workload, "volume")
+            values = release.repair_values(server.workload, "volume")
             yield Violation(f"the data of {server} is on no volume claim", values=values)
         elif _setting(server, "appendonly") != "yes" and _setting(server, "save") == "":
             yield Violation(f"{server} has neither `appendonly` nor `save`", settings=("appendonly",))
@@ -349,15 +313,15 @@ def persistence(release: ChartRelease) -> ChartFindings:
     "The clients' address follows Redis's master",
     effect="writes reach a replica, which refuses them",
     fix="make the client ask the Sentinels, or connect through a proxy that follows the master",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
 )
 def service(release: ChartRelease) -> ChartFindings:
-    if any(map(_is_cluster, release.of_kind("redis"))):
+    if any(map(_is_cluster, release.servers_of_kind("redis"))):
         return
     # These clients use a Service that also leads to replicas.
-    for workload, violation in misdirected(release, "redis", ""):
+    for workload, violation in check_clients_follow_leader(release, "redis"):
         asks_sentinels = any(
-            address.kind == "sentinel" or "sentinel" in address.scheme for address in release.addresses[workload]
-        ) or any(_USES_SENTINELS.search(container.everything) for container in workload.containers)
-        is_sentinel = any(container.kind == "sentinel" for container in workload.containers)
+            address.server_kind == "sentinel" or "sentinel" in address.scheme for address in release.addresses[workload]
+        ) or any(_USES_SENTINELS.search(container.searchable_text) for container in workload.containers)
+        is_sentinel = any(container.server_kind == "sentinel" for container in workload.containers)
         yield HOLDS if asks_sentinels or is_sentinel else violation

@@ -3,8 +3,7 @@
 The configuration is HCL or JSON, in a mounted file or a variable. It consists of blocks with a type, such as
 `storage "raft" { ... }`.
 
-A container's `readable` has its mounted files by path, `words` its command, and `unseen` names configuration that comes
-from outside the manifests.
+A container's `unseen_settings` names a ConfigMap or Secret that it uses, but that the manifests lack.
 """
 
 from __future__ import annotations
@@ -52,7 +51,7 @@ def parse_config(content: str) -> dict[str, Any] | None:
 
 def config_texts(server: Container) -> list[str]:
     """Return the files and variables that hold a server's configuration."""
-    found = [content for path, content in server.readable.items() if re.search(r"\.(hcl|json)$", path)]
+    found = [content for path, content in server.file_texts.items() if re.search(r"\.(hcl|json)$", path)]
     found.append(server.variable("(VAULT|BAO)_LOCAL_CONFIG"))
     return [text for text in found if text and len(text) < _LONGEST and not _is_policy(text)]
 
@@ -66,7 +65,7 @@ def blocks_under(data: Any, key: str) -> list[dict[str, Any]]:
     return mappings_at(data, key) or ([mapping_at(data, key)] if key in mapping_at(data) else [])
 
 
-def blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
+def config_blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
     """Return the type and the settings of each block such as `listener "tcp"`."""
     found = [block for content in config_texts(server) for block in blocks_under(parse_config(content), key)]
     return [
@@ -79,16 +78,18 @@ def blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
 
 def storage_of(server: Container) -> tuple[str, dict[str, Any]]:
     """Return the storage's type and settings; no type if the manifests do not show it."""
-    if "-dev" in " ".join(server.words).split():
+    if "-dev" in " ".join(server.command_line).split():
         return "inmem", {}
-    return (blocks(server, "storage") or blocks(server, "backend") or [("", {})])[-1]
+    return (config_blocks(server, "storage") or config_blocks(server, "backend") or [("", {})])[-1]
 
 
 def listeners_of(server: Container) -> list[tuple[str, str]]:
     """Return the scheme and address of each TCP listener; none if a sidecar or unseen settings may add another."""
-    if server.unseen or any(container.ports for container in server.workload.containers if container is not server):
+    if server.unseen_settings or any(
+        container.ports for container in server.workload.containers if container is not server
+    ):
         return []
-    found = [one for kind, one in blocks(server, "listener") if kind == "tcp"]
+    found = [one for kind, one in config_blocks(server, "listener") if kind == "tcp"]
     return [("http" if is_on(one, "tls_disable") else "https", text_at(one, "address")) for one in found]
 
 
@@ -96,7 +97,7 @@ def is_on(settings: dict[str, Any], key: str) -> bool:
     return text_at(settings, key).lower() in ("1", "true")
 
 
-def states_that_fail(server: Container, probe: str) -> list[str]:
+def states_failing_probe(server: Container, probe: str) -> list[str]:
     """Return the states of a running server in which a probe fails."""
     command = " ".join(map(str, list_at(server.spec, probe, "exec", "command")))
     if re.search(r"\b(vault|bao) status( -[\w=-]+)*$", command):
@@ -111,13 +112,13 @@ def states_that_fail(server: Container, probe: str) -> list[str]:
 
 def has_seal(server: Container) -> bool:
     """Return whether a server unseals itself."""
-    is_written = any(kind != "shamir" and not is_on(one, "disabled") for kind, one in blocks(server, "seal"))
+    is_written = any(kind != "shamir" and not is_on(one, "disabled") for kind, one in config_blocks(server, "seal"))
     return is_written or bool(server.variable("(VAULT|BAO)_SEAL_TYPE"))
 
 
 def vault_servers(release: ChartRelease) -> Iterator[tuple[Container, Undecided | None]]:
     """Yield each Vault container, with `Undecided` if the manifests do not show its storage, or else `HOLDS`."""
-    for server in release.of_kind("vault"):
+    for server in release.servers_of_kind("vault"):
         is_invalid = any(parse_config(one) is None for one in config_texts(server))
-        source = server.unseen or ("a file that is no valid HCL" if is_invalid else "a script, or its image")
+        source = server.unseen_settings or ("a file that is no valid HCL" if is_invalid else "a script, or its image")
         yield server, HOLDS if storage_of(server)[0] else Undecided(f"{server} gets its configuration from {source}")

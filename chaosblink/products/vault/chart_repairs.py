@@ -1,38 +1,40 @@
 """The Helm values that repair what the chart rules find in vault-helm and openbao-helm.
 
 A rule asks for a repair by its name, and the output prints those values for the user to paste. A `Workload` is a
-rendered StatefulSet or Deployment, and `comes_from` tells which template has made it.
+rendered StatefulSet or Deployment.
 """
 
 from __future__ import annotations
 
 from chaosblink.conformance.charts.objects import text_at
 from chaosblink.conformance.charts.release import Workload
-from chaosblink.conformance.charts.rules import Values
-from chaosblink.products.vault.chart_config import blocks, config_texts, parse_config, storage_of
+from chaosblink.conformance.charts.rules import HelmValues
+from chaosblink.products.vault.chart_config import config_blocks, config_texts, parse_config, storage_of
 
-HEALTH = "/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"
+LENIENT_HEALTH_PATH = "/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204"
 """A probe that succeeds for every server that runs."""
 _PLAIN_KEYS = {"ui", "listener", "storage", "service_registration", "disable_mlock"}
 """A configuration with only these keys is the chart's default, which a repair may replace as a whole."""
 
 
-def repairs_for(workload: Workload) -> dict[str, Values]:
+def repairs_for(workload: Workload) -> dict[str, HelmValues]:
     """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
-    if workload.comes_from("injector-deployment.yaml"):
+    if workload.is_from_template("injector-deployment.yaml"):
         return {"vault-injector": {"injector": {"replicas": 2, "podDisruptionBudget": {"maxUnavailable": 1}}}}
-    if not (workload.comes_from("server-statefulset.yaml") and workload.labels.get("component") == "server"):
+    if not (workload.is_from_template("server-statefulset.yaml") and workload.labels.get("component") == "server"):
         return {}
-    repairs: dict[str, Values] = {
+    repairs: dict[str, HelmValues] = {
         "chart-budgets": {"server": {"ha": {"disruptionBudget": {"enabled": True, "maxUnavailable": 1}}}},
-        "vault-config": {"server": {"livenessProbe": {"path": HEALTH, "execCommand": []}}},
+        "vault-config": {"server": {"livenessProbe": {"path": LENIENT_HEALTH_PATH, "execCommand": []}}},
         "vault-persistence": {"server": {"dataStorage": {"enabled": True}}},
         "vault-service": {"server": {"service": {"publishNotReadyAddresses": False}}},
     }
     server = workload.containers[0]
     storage, settings = storage_of(server)
     keys = {key for content in config_texts(server) for key in parse_config(content) or ["invalid"]}
-    listener_keys = [listener.keys() - {"address", "cluster_address"} for _, listener in blocks(server, "listener")]
+    listener_keys = [
+        listener.keys() - {"address", "cluster_address"} for _, listener in config_blocks(server, "listener")
+    ]
     is_plain = keys <= _PLAIN_KEYS and listener_keys in ([], [{"tls_disable"}])
     has_plain_storage = storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}
     if is_plain and has_plain_storage:  # replacing the configuration loses nothing of the user's

@@ -1,9 +1,10 @@
 """Checks whether a Helm chart's Vault or OpenBao will start and fail over, from its rendered manifests (the *release*).
 
 Each rule yields `HOLDS` (None) for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the
-manifests do not tell. A container's `everything` is its command, variables and files as one text, `unseen` names
-configuration from outside the manifests, and `keeps` tells whether a path is on a volume that outlives the pod.
-`release.repair` returns the Helm values from `chart_repairs.py` that would fix a violation.
+manifests do not tell. A violation's `settings` are patterns that locate its cause in the chart.
+
+A container's `searchable_text` is its command, variables and files together. Its `unseen_settings` names a ConfigMap
+or Secret that it uses, but that the manifests lack.
 """
 
 from __future__ import annotations
@@ -11,10 +12,10 @@ from __future__ import annotations
 import re
 
 from chaosblink.conformance.charts.objects import mapping_at, mappings_at, text_at, texts_at
-from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.release import Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
-    REPLICAS,
+    REPLICAS_PATTERN,
     ChartFindings,
     ChartRelease,
     ChartSupport,
@@ -22,24 +23,29 @@ from chaosblink.conformance.charts.rules import (
     Undecided,
     Violation,
     chart_rule,
-    whole_name,
+    whole_name_pattern,
 )
 from chaosblink.products.vault.chart_config import (
-    blocks,
-    blocks_under,
+    config_blocks,
     config_texts,
     has_seal,
     is_on,
     listeners_of,
     parse_config,
-    states_that_fail,
+    states_failing_probe,
     storage_of,
     vault_servers,
 )
-from chaosblink.products.vault.chart_repairs import HEALTH, repairs_for
+from chaosblink.products.vault.chart_raft import (
+    check_cluster_address,
+    keeps_node_id_as_written,
+    runs_raft_join,
+    why_join_fails,
+)
+from chaosblink.products.vault.chart_repairs import LENIENT_HEALTH_PATH, repairs_for
 from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_START
 
-KILL = "vault-leader-kill"
+KILL_EXPERIMENT = "vault-leader-kill"
 """The experiment that would prove a violation on a real cluster."""
 _STORAGE = re.compile(r'(?m)(^|[{,])[ \t]*"?(storage|backend)"?[ \t]*[":={\w]')
 """Shows that a text is meant to be a server's configuration."""
@@ -53,7 +59,10 @@ _LOOPBACK = re.compile(r"localhost:|127\.|\[::1\]|$")
 """The address of a listener that only its own pod reaches. That is also the default."""
 
 CHART_SUPPORT = ChartSupport(
-    {"vault": "(?i)vault|bao_"}, repairs_for, peer_ports={"vault": (8200, 8201)}, need_a_majority=("vault",)
+    address_patterns={"vault": "(?i)vault|bao_"},
+    repairs=repairs_for,
+    peer_ports={"vault": (8200, 8201)},
+    need_a_majority=("vault",),
 )
 
 
@@ -69,13 +78,13 @@ def storage(release: ChartRelease) -> ChartFindings:
     has_consul = any("consul" in container.image for workload in release.workloads for container in workload.containers)
     for server, undecided in vault_servers(release):
         yield undecided
-        kind, settings = storage_of(server)
-        if kind == "consul" and not has_consul and _OWN_NODE.match(text_at(settings, "address")):
+        storage_type, settings = storage_of(server)
+        if storage_type == "consul" and not has_consul and _OWN_NODE.match(text_at(settings, "address")):
             why = f"{server} stores its data in a Consul on its own node, but the release has none"
-            lacks = "" if server.keeps() else "; it has no volume claim or `retry_join` for Raft either"
-            yield Violation(why + lacks, values=release.repair(server.workload, "raft"))
-        elif kind not in ("", "raft", "file", "inmem") and not (kind == "consul" and has_consul):
-            yield Expected(f"the {kind} storage of {server}")
+            lacks = "" if server.has_persistent_volume() else "; it has no volume claim or `retry_join` for Raft either"
+            yield Violation(why + lacks, values=release.repair_values(server.workload, "raft"))
+        elif storage_type not in ("", "raft", "file", "inmem") and not (storage_type == "consul" and has_consul):
+            yield Expected(f"the {storage_type} storage of {server}")
 
 
 @chart_rule(
@@ -88,7 +97,7 @@ def storage(release: ChartRelease) -> ChartFindings:
 def config(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
         is_invalid = any(parse_config(one) is None and _STORAGE.search(one) for one in config_texts(server))
-        if is_invalid and "envsubst" not in server.everything:
+        if is_invalid and "envsubst" not in server.searchable_text:
             yield Violation(
                 f"the configuration of {server} is no valid HCL", "check its quotes and braces", settings=(_CONFIG,)
             )
@@ -96,10 +105,12 @@ def config(release: ChartRelease) -> ChartFindings:
         workload = server.workload
         listeners = listeners_of(server)
         may_get_files_later = _is_injected(workload) or workload.init_containers
-        for _, listener in () if may_get_files_later else blocks(server, "listener"):
+        for _, listener in () if may_get_files_later else config_blocks(server, "listener"):
             for key in () if is_on(listener, "tls_disable") else ("tls_cert_file", "tls_key_file"):
                 if text_at(listener, key).startswith("/") and not server.mount_of(text_at(listener, key)):
-                    yield Violation(f"the {key} of {server} is in none of its volumes", settings=(whole_name(key),))
+                    yield Violation(
+                        f"the {key} of {server} is in none of its volumes", settings=(whole_name_pattern(key),)
+                    )
         if listeners and all(_LOOPBACK.match(address) for _, address in listeners):
             yield Violation(
                 f"{server} listens only on the loopback address",
@@ -107,11 +118,16 @@ def config(release: ChartRelease) -> ChartFindings:
                 settings=('listener +"',),
             )
         # With a `seal`, a restart unseals the server. In development mode it is never sealed.
-        states = [one for one in states_that_fail(server, "livenessProbe") if one != "sealed" or not has_seal(server)]
+        states = [
+            one for one in states_failing_probe(server, "livenessProbe") if one != "sealed" or not has_seal(server)
+        ]
         if states and not undecided and storage_of(server)[0] != "inmem":
             why = f"the liveness probe of {server} kills a server that is {' or '.join(states)}"
             yield Violation(
-                why, f"probe `{HEALTH}`", release.repair(workload, "vault-config"), settings=("livenessProbe:",)
+                why,
+                f"probe `{LENIENT_HEALTH_PATH}`",
+                release.repair_values(workload, "vault-config"),
+                settings=("livenessProbe:",),
             )
 
 
@@ -143,21 +159,21 @@ def injection(release: ChartRelease) -> ChartFindings:
         mounts_a_token = token_volume or "serviceaccount" in " ".join(paths)
         if not (has_token or mounts_a_token) and _annotation(workload, "auth-type") in ("", "kubernetes"):
             why = f"{workload} has no service account token, so the injector denies its pods"
-            yield Violation(why, values=release.repair(workload, "vault-injection"))
+            yield Violation(why, values=release.repair_values(workload, "vault-injection"))
         folder = _annotation(workload, "secret-volume-path") or "/vault/secrets"
         # The injector appends its mount without a look at the others, and Kubernetes refuses two at one path.
         if folder in paths and not _annotation(workload, "agent-inject-containers"):
             yield Violation(
                 f"{workload} mounts {folder}, which the injector mounts a second time",
                 "remove that mount",
-                settings=(whole_name(folder),),
+                settings=(whole_name_pattern(folder),),
             )
         for name in (name for name, value in workload.annotations.items() if value.startswith("{{`{{")):
             why = f"the annotation {name} of {workload} is still escaped, so the agent writes the template itself"
             yield Violation(
                 why,
                 "do not escape an annotation that the chart does not pass through `tpl`",
-                settings=(whole_name(name),),
+                settings=(whole_name_pattern(name),),
             )
 
 
@@ -167,24 +183,28 @@ def injection(release: ChartRelease) -> ChartFindings:
     "Vault keeps a leader without any one of its servers",
     effect="Vault is down for as long as that server is",
     fix="run three servers on a storage that supports HA",
-    experiment=KILL,
-    settings=(REPLICAS,),
+    experiment=KILL_EXPERIMENT,
+    settings=(REPLICAS_PATTERN,),
 )
 def quorum(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
         yield undecided
         workload = server.workload
-        kind, settings = (blocks(server, "ha_storage") or [storage_of(server)])[0]
-        values = release.repair(workload, "raft") or release.repair(workload, "three")
+        storage_type, settings = (config_blocks(server, "ha_storage") or [storage_of(server)])[0]
+        values = release.repair_values(workload, "raft") or release.repair_values(workload, "three")
         if workload.replicas == 1:
             yield Violation(f"{server} has one server", values=values)
-        elif kind in _WITHOUT_HA:
-            yield Violation(f"the {kind} storage of {server} does not support HA", values=values, settings=(_CONFIG,))
-        elif kind in _OPT_IN_HA and not is_on(settings, "ha_enabled") and not server.variable(".*HA_ENABLED"):
+        elif storage_type in _WITHOUT_HA:
             yield Violation(
-                f"the {kind} storage of {server} lacks `ha_enabled`", 'set `ha_enabled = "true"`', settings=(_CONFIG,)
+                f"the {storage_type} storage of {server} does not support HA", values=values, settings=(_CONFIG,)
             )
-        elif kind == "raft" and workload.replicas == 2:
+        elif storage_type in _OPT_IN_HA and not is_on(settings, "ha_enabled") and not server.variable(".*HA_ENABLED"):
+            yield Violation(
+                f"the {storage_type} storage of {server} lacks `ha_enabled`",
+                'set `ha_enabled = "true"`',
+                settings=(_CONFIG,),
+            )
+        elif storage_type == "raft" and workload.replicas == 2:
             yield Violation(f"{server} has two voters, and one is no majority", values=values)
 
 
@@ -194,89 +214,30 @@ def quorum(release: ChartRelease) -> ChartFindings:
     "Every Vault server joins the Raft cluster by itself",
     effect="a new or emptied server stays outside the cluster, so it cannot take over",
     fix="add a `retry_join` for each server, with the scheme and port of its listener",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
     settings=(_CONFIG,),
 )
 def join(release: ChartRelease) -> ChartFindings:
-    has_join_job = any(_runs_raft_join(workload) for workload in release.workloads if workload.is_job)
+    has_join_job = any(runs_raft_join(workload) for workload in release.workloads if workload.is_job)
     for server, undecided in vault_servers(release):
         workload = server.workload
-        kind, settings = storage_of(server)
+        storage_type, settings = storage_of(server)
         if undecided:
             yield undecided
-        elif kind == "raft" and workload.replicas > 1:
-            values = release.repair(workload, "raft")
-            why = _why_join_fails(release, server, is_scripted=has_join_job or _runs_raft_join(workload))
+        elif storage_type == "raft" and workload.replicas > 1:
+            values = release.repair_values(workload, "raft")
+            why = why_join_fails(release, server, is_scripted=has_join_job or runs_raft_join(workload))
             yield Violation(why, values=values) if why else HOLDS
             node_id = text_at(settings, "node_id")
             has_placeholder = re.search("[A-Z]{4}", re.sub(r"\$\{\w+\}", "", node_id))  # such as HOSTNAME
-            if node_id and not has_placeholder and _is_as_written(server):
+            if node_id and not has_placeholder and keeps_node_id_as_written(server):
                 yield Violation(
                     f"all servers of {server} have the same `node_id`",
                     "remove `node_id`",
                     values,
                     settings=("node_id",),
                 )
-            yield from _check_cluster_address(release, server)
-
-
-def _runs_raft_join(workload: Workload) -> bool:
-    return any("raft join" in container.everything for container in workload.containers)
-
-
-def _why_join_fails(release: ChartRelease, server: Container, is_scripted: bool) -> str:
-    """Return why a server's `retry_join` does not lead to its leader; empty if it may. A script can replace it."""
-    workload = server.workload
-    _, settings = storage_of(server)
-    joins = blocks_under(settings, "retry_join")
-    if any("auto_join" in one for one in joins) or text_at(settings, "retry_join"):
-        return ""
-    urls = {text_at(one, "leader_api_addr").rstrip("/") for one in joins} - {""}
-    hosts = {re.sub(r"^\w+://|:\d+$", "", url) for url in urls}
-    if not hosts:
-        return "" if is_scripted else f"{server} has no `retry_join`, so each server must be joined by hand"
-    if len(hosts) == 1 and re.match(r"[\w-]+-\d+\.", min(hosts)):  # a single pod, as in vault-0.vault-internal
-        return f"the `retry_join` of {server} names only one server, which may be down"
-    if all(_is_no_peer(release, workload, host) for host in hosts):
-        return f"no `retry_join` of {server} names one of its pods, such as {workload.name}-0"
-    # Compare schemes and ports, both in the form "https on port 8200".
-    peer = re.escape(f"{workload.name}-") + r"\d+" + re.escape(f".{text_at(workload.object.spec, 'serviceName')}")
-    used = {re.sub(rf"://{peer}(\.[\w.-]+)?:", " on port ", url) for url in urls}
-    served = {f"{scheme} on port {address.rpartition(':')[2]}" for scheme, address in listeners_of(server)}
-    if served and not used & served and all(re.fullmatch(r"https? on port \d+", one) for one in used | served):
-        return f"the `retry_join` of {server} uses {min(used)}, but its listener has {min(served)}"
-    return ""
-
-
-def _check_cluster_address(release: ChartRelease, server: Container) -> ChartFindings:
-    """Yield why the leader cannot reach a server that joins."""
-    addresses = re.findall(r"""(?i)cluster_addr["']? *[=:] *["']?([^\s"']*)""", server.everything)
-    is_fixed = addresses and all(re.fullmatch(r"https?://[a-z0-9.:-]+", one) for one in addresses)
-    if is_fixed and not server.unseen and not re.search("envsubst|sed .*POD_NAME", server.everything):
-        yield Violation(
-            f"all servers of {server} have the same `cluster_addr`",
-            "put the pod's own name into it",
-            settings=("(?i)cluster_addr(?!ess)",),
-        )
-    peers = release.find("Service", server.workload.namespace, text_at(server.workload.object.spec, "serviceName"))
-    uses_pod_names = peers and any(f".{peers.name}" in address for address in addresses)
-    if peers and uses_pod_names and "sealed" in states_that_fail(server, "readinessProbe"):
-        is_published = is_on(peers.spec, "publishNotReadyAddresses") or "tolerate-unready" in str(peers.annotations)
-        why = f"the {peers} gives a server no name until it is ready, and it is not ready until it has joined"
-        fix = "set `publishNotReadyAddresses: true` in that Service"
-        yield HOLDS if is_published else Violation(why, fix, settings=("publishNotReadyAddresses:",))
-
-
-def _is_no_peer(release: ChartRelease, workload: Workload, host: str) -> bool:
-    """Return whether a host has the form of a pod's DNS name, but names no pod of this workload."""
-    match = re.fullmatch(r"([a-z0-9-]+)-\d+\.([a-z0-9-]+-(internal|headless))(\..*)?", host)
-    return bool(match and (match[1] != workload.name or not release.find("Service", workload.namespace, match[2])))
-
-
-def _is_as_written(server: Container) -> bool:
-    """Return whether nothing replaces the `node_id` of the file; vault-helm replaces only words in capitals."""
-    is_replaced = "envsubst" in server.everything or re.search(r"sed .*(node_id|POD_NAME)", server.everything)
-    return not is_replaced and not {"VAULT_RAFT_NODE_ID", "BAO_RAFT_NODE_ID"} & server.variables.keys()
+            yield from check_cluster_address(release, server)
 
 
 @chart_rule(
@@ -285,7 +246,7 @@ def _is_as_written(server: Container) -> bool:
     "A restarted Vault server unseals itself",
     effect="a restarted server stays sealed until somebody unseals it, so each failure uses up a standby",
     fix="add a `seal` for your KMS, or for a transit Vault",
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
     settings=(_CONFIG,),
 )
 def auto_unseal(release: ChartRelease) -> ChartFindings:
@@ -296,13 +257,13 @@ def auto_unseal(release: ChartRelease) -> ChartFindings:
         for container in workload.containers
     ]
     has_unsealer = any(
-        re.search("operator unseal|sys/unseal|bank-vaults|unsealer", container.everything) for container in helpers
+        re.search("operator unseal|sys/unseal|bank-vaults|unsealer", container.searchable_text) for container in helpers
     )
     for server, undecided in vault_servers(release):
         if has_seal(server) or has_unsealer or "operator unseal" in str(mapping_at(server.spec, "lifecycle")):
             yield HOLDS
-        elif undecided or server.unseen:
-            yield undecided or Undecided(f"{server.unseen} may hold a seal for {server}")
+        elif undecided or server.unseen_settings:
+            yield undecided or Undecided(f"{server.unseen_settings} may hold a seal for {server}")
         elif storage_of(server)[0] != "inmem":
             yield Violation(f"{server} has no `seal` in use, so it needs Shamir's keys")
 
@@ -318,15 +279,17 @@ def auto_unseal(release: ChartRelease) -> ChartFindings:
 )
 def persistence(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
-        kind, settings = storage_of(server)
-        if kind == "inmem":
+        storage_type, settings = storage_of(server)
+        if storage_type == "inmem":
             yield Violation(
                 f"{server} keeps its data in memory", "leave development mode", usual_key="server.dev.enabled"
             )
-        elif kind in ("raft", "file") and not server.keeps(text_at(settings, "path")):
-            values = None if server.keeps() else release.repair(server.workload, "vault-persistence")
-            yield Violation(f"the {kind} storage of {server} is on no volume claim", values=values)
-        elif kind in ("raft", "file", ""):
+        elif storage_type in ("raft", "file") and not server.has_persistent_volume(text_at(settings, "path")):
+            values = (
+                None if server.has_persistent_volume() else release.repair_values(server.workload, "vault-persistence")
+            )
+            yield Violation(f"the {storage_type} storage of {server} is on no volume claim", values=values)
+        elif storage_type in ("raft", "file", ""):
             yield undecided
 
 
@@ -336,10 +299,10 @@ def persistence(release: ChartRelease) -> ChartFindings:
     "The Service for Vault's leader follows it",
     effect="clients of that Service do not reach the leader",
     fix='add `service_registration "kubernetes" {}`',
-    experiment=KILL,
+    experiment=KILL_EXPERIMENT,
 )
 def service(release: ChartRelease) -> ChartFindings:
-    used = {address.found_in(release) for found in release.addresses.values() for address in found}
+    used = {address.find_service(release) for found in release.addresses.values() for address in found}
     routes = " ".join(
         str(resource.spec) for kind in ("Ingress", "HTTPRoute", "TLSRoute") for resource in release.every(kind)
     )
@@ -351,13 +314,13 @@ def service(release: ChartRelease) -> ChartFindings:
                 continue
             yield undecided
             has_clients = resource in used or f"'{resource.name}'" in routes
-            if not undecided and "kubernetes" not in dict(blocks(server, "service_registration")):
+            if not undecided and "kubernetes" not in dict(config_blocks(server, "service_registration")):
                 why = f"the {resource} selects the label {label}, which {server} sets only with `service_registration`"
-                values = release.repair(server.workload, "raft") if storage_of(server)[0] == "raft" else None
-                yield Violation(why, values=values, at=server.workload.object, settings=(_CONFIG,))
+                values = release.repair_values(server.workload, "raft") if storage_of(server)[0] == "raft" else None
+                yield Violation(why, values=values, at_fault=server.workload.object, settings=(_CONFIG,))
             elif resource.spec.get("publishNotReadyAddresses") is True and has_clients:
                 why = f"the {resource} includes pods that are not ready, so it keeps a dead leader"
-                values = release.repair(server.workload, "vault-service")
+                values = release.repair_values(server.workload, "vault-service")
                 yield Violation(
                     why, "set `publishNotReadyAddresses: false`", values, settings=("publishNotReadyAddresses:",)
                 )
@@ -369,7 +332,7 @@ def service(release: ChartRelease) -> ChartFindings:
     "Pods get their secrets while one injector is down",
     effect="during a drain, pods start without their secrets or not at all",
     fix="run two injectors, with a disruption budget",
-    settings=(REPLICAS,),
+    settings=(REPLICAS_PATTERN,),
 )
 def injector(release: ChartRelease) -> ChartFindings:
     hooks = [
@@ -387,4 +350,8 @@ def injector(release: ChartRelease) -> ChartFindings:
         for workload in release.selected_by(resource):
             policy = text_at(hook, "failurePolicy") or "Fail"
             why = f"{workload} has one pod, and its webhook has `failurePolicy: {policy}`"
-            yield Violation(why, values=release.repair(workload, "vault-injector")) if workload.replicas == 1 else HOLDS
+            yield (
+                Violation(why, values=release.repair_values(workload, "vault-injector"))
+                if workload.replicas == 1
+                else HOLDS
+            )

@@ -7,7 +7,7 @@ from click.testing import CliRunner
 
 from chaosblink.cli import conformance_command
 from chaosblink.cli.conformance_command import conformance
-from chaosblink.conformance.charts import renderer
+from chaosblink.conformance.charts.helm_program import find_or_fetch_helm
 
 SOUND = Path(__file__).with_name("sound.yaml").read_text()
 SHOP = Path(__file__).with_name("shop")
@@ -100,7 +100,7 @@ def test_no_nearest_key_is_a_choice_between_equals_or_another_parts_switch(ask, 
 def test_the_report_stays_out_of_a_chart_that_is_the_current_folder(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(folder := chart(tmp_path, OBJECT % "a"))
     monkeypatch.setattr(conformance_command, "RUNS_FOLDER", Path("reports/runs"))  # as in an installed package
-    monkeypatch.setenv("PATH", str(Path(renderer.program()).parent), prepend=":")
+    monkeypatch.setenv("PATH", str(Path(find_or_fetch_helm()).parent), prepend=":")
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     before = set(folder.rglob("*"))
     result = CliRunner().invoke(conformance_command.conformance, ["--chart", "."])

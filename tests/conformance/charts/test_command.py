@@ -17,7 +17,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.conformance.charts import input_limits, renderer
+from chaosblink.conformance.charts import helm_program, input_limits, renderer
+from chaosblink.conformance.charts.helm_program import find_or_fetch_helm
 from chaosblink.conformance.charts.reading import every_rule, read_chart
 from chaosblink.instances import PlatformError
 from chaosblink.system import plugins
@@ -193,8 +194,8 @@ def test_a_value_does_not_count_as_read_because_another_change_turns_its_templat
 @needs_helm
 def test_missing_dependencies_are_built_in_a_copy(ask, tmp_path: Path, served: tuple[Path, str]) -> None:
     repository, url = served
-    subprocess.run([renderer.program(), "package", SHOP / "charts/cnpg", "-d", repository], check=True)
-    subprocess.run([renderer.program(), "repo", "index", repository, "--url", url], check=True)
+    subprocess.run([find_or_fetch_helm(), "package", SHOP / "charts/cnpg", "-d", repository], check=True)
+    subprocess.run([find_or_fetch_helm(), "repo", "index", repository, "--url", url], check=True)
     shutil.copytree(SHOP, tmp_path / "mine/shop")
     needs = f"dependencies:\n- {{name: cnpg, version: 1.0.0, repository: '{url}'}}\n"
     needs += "- {name: shop, version: 1.0.0, repository: 'file://../shop'}\n"
@@ -222,22 +223,22 @@ def test_a_rule_is_turned_off_with_a_reason(ask, tmp_path: Path) -> None:
 def test_the_pinned_helm_is_fetched_only_with_the_right_checksum(tmp_path: Path, served, monkeypatch) -> None:
     folder, url = served
     system = f"{sys.platform}-{platform.machine().replace('x86_64', 'amd64').replace('aarch64', 'arm64')}"
-    script, archive = b"#!/bin/sh\necho v4.2.0\n", folder / f"helm-v{renderer.PINNED}-{system}.tar.gz"
+    script, archive = b"#!/bin/sh\necho v4.2.0\n", folder / f"helm-v{helm_program.PINNED}-{system}.tar.gz"
     with tarfile.open(archive, "w:gz") as packed:
         member = tarfile.TarInfo(f"{system}/helm")
         member.size = len(script)
         packed.addfile(member, io.BytesIO(script))
-    monkeypatch.setattr(renderer, "DOWNLOADS", url)
+    monkeypatch.setattr(helm_program, "DOWNLOADS", url)
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("CHAOSBLINK_CACHE", str(tmp_path / "cache"))
 
     (checksum := Path(f"{archive}.sha256sum")).write_text("0" * 64)
     with pytest.raises(PlatformError, match="does not match its checksum; put Helm 3 or 4 on PATH"):
-        renderer.program()
+        find_or_fetch_helm()
     checksum.write_text(f"{hashlib.sha256(archive.read_bytes()).hexdigest()}  {archive.name}\n")
-    assert Path(renderer.program()).read_bytes() == script
+    assert Path(find_or_fetch_helm()).read_bytes() == script
     archive.unlink()
-    assert Path(renderer.program()) == tmp_path / "cache/bin/helm"
+    assert Path(find_or_fetch_helm()) == tmp_path / "cache/bin/helm"
 
 
 BOMB = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [{', '.join([f'*a{n}'] * 9)}]\n" for n in range(10))

@@ -72,8 +72,8 @@ def test_many_values_share_a_few_renders(ask, tmp_path: Path, monkeypatch) -> No
     parts = "".join(f"part{n}: {{count: 3, size: 1Gi, x: 3, z: text, flag: true}}\n" for n in range(10))
     (tmp_path / "mine.yaml").write_text(parts)
     renders = []
-    render = Renderer.with_values
-    monkeypatch.setattr(Renderer, "with_values", lambda *given: renders.append(1) or render(*given))
+    render = Renderer.render_with_values
+    monkeypatch.setattr(Renderer, "render_with_values", lambda *given: renders.append(1) or render(*given))
 
     findings = ask("--chart", tmp_path / "app", "-f", tmp_path / "mine.yaml").broken["values-unread"]["findings"]
     unread = [f"part{n}.{name} has no effect" for n in range(10) for name in ("x", "z", "flag")]
@@ -84,8 +84,8 @@ def test_many_values_share_a_few_renders(ask, tmp_path: Path, monkeypatch) -> No
 @pytest.mark.usefixtures("has_helm")
 def test_the_first_two_answers_are_shown_before_any_value_is_tried(monkeypatch) -> None:
     shown = []
-    render = Renderer.with_values
-    monkeypatch.setattr(Renderer, "with_values", lambda *given: shown.append("a render") or render(*given))
+    render = Renderer.render_with_values
+    monkeypatch.setattr(Renderer, "render_with_values", lambda *given: shown.append("a render") or render(*given))
     chart = Chart(str(Path(__file__).with_name("shop")), settings=("vault.enabled=true,web.replica=3",))
     rest = click.unstyle(reading.read_chart(chart, show_first_answers=shown.append).text())
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.conformance.charts import renderer
+from chaosblink.conformance.charts.helm_program import find_or_fetch_helm
 from chaosblink.conformance.charts.reading import read_chart, read_manifests
 from chaosblink.recording.chart_results import ChartResult
 from chaosblink.recording.rule_results import FAIL, PASS, RuleResult
@@ -30,7 +31,7 @@ def own_folder(tmp_path: Path, monkeypatch) -> None:
 
 
 def helm(*words: str) -> str:
-    return subprocess.run([renderer.program(), *words], check=True, capture_output=True, text=True).stdout
+    return subprocess.run([find_or_fetch_helm(), *words], check=True, capture_output=True, text=True).stdout
 
 
 def replace_in(file: str, old: str, new: str) -> None:

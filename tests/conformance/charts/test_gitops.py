@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from chaosblink.conformance.charts import manifest_files, renderer
+from chaosblink.conformance.charts import manifest_files
 from chaosblink.conformance.charts.gitops.rendering import render_declared_charts
+from chaosblink.conformance.charts.helm_program import find_or_fetch_helm
 
 pytestmark = pytest.mark.usefixtures("has_helm")
 SOUND = Path(__file__).with_name("sound.yaml").read_text()
@@ -38,8 +39,8 @@ def checkout(tmp_path: Path) -> Path:
 def repository(checkout: Path, tmp_path: Path) -> Iterator[str]:
     """The URL of a Helm repository on the loopback interface, with the same chart."""
     folder = tmp_path / "served"
-    subprocess.run([renderer.program(), "package", checkout / "charts/shop", "-d", folder], check=True)
-    subprocess.run([renderer.program(), "repo", "index", folder], check=True)
+    subprocess.run([find_or_fetch_helm(), "package", checkout / "charts/shop", "-d", folder], check=True)
+    subprocess.run([find_or_fetch_helm(), "repo", "index", folder], check=True)
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=folder)) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield f"http://127.0.0.1:{server.server_port}"

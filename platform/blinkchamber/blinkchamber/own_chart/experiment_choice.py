@@ -26,7 +26,7 @@ def check_choice(options: Options, plan: InstallPlan, corrections: Json) -> None
     selection.requested_storm_s(options)  # only to refuse an invalid --storm
     if options.everything and options.experiments:
         raise PlatformError("--all runs every experiment: leave out either --all or the names")
-    products = {container.kind for container in plan.release.servers}
+    products = {container.server_kind for container in plan.release.servers}
     if not products and not plan.may_get_unseen_servers:
         raise PlatformError("the chart has no server that BlinkChaos knows: check its values, or add --platform FILE")
     catalogue = file_choice.generated_experiments(Parts({}))  # the experiments that exist whatever a platform file says

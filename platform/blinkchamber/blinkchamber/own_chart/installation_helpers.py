@@ -47,7 +47,7 @@ def policies_that_admit_suite(chart_policies: list[Json]) -> Iterator[Json]:
 def awaited_from_operators(plan: InstallPlan, pods: list[Json]) -> Iterator[NotReady]:
     """Yield the chart's workloads for which an operator has not yet made all pods."""
     for workload in plan.release.workloads:
-        custom_resource = workload.operated  # from which an operator makes the pods; empty for plain workloads
+        custom_resource = workload.custom_resource  # from which an operator makes the pods; empty for plain workloads
         if not custom_resource:
             continue
         # The pods may lack that resource's own labels.

@@ -28,7 +28,7 @@ from blinkchamber.own_chart.obstacles import NotReady, Snapshot, WaitReason
 from blinkchamber.own_chart.planning import CRD_KIND, InstallPlan
 from blinkchamber.own_chart.vault_injector import pods_that_missed_injector
 from blinkchamber.own_chart.watching import InstallationWatch, Progress
-from chaosblink.conformance.charts.renderer import program
+from chaosblink.conformance.charts.helm_program import find_or_fetch_helm
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.api import CORE, ApiUnavailable, Conflict, NotFound
@@ -95,7 +95,7 @@ class Installation:
         self._progress(f"installing {self.plan.request.chart.release} into the namespace {self.plan.namespace}")
         self.watch.note_progress()
         try:
-            chart_arguments = self.plan.renderer.installation()  # the release's name, the chart and its values
+            chart_arguments = self.plan.renderer.install_arguments()  # the release's name, the chart and its values
             arguments = [f"--timeout={STEP_TIMEOUT_S}s", *chart_arguments]
             helm_runs = NotReady("Helm", WaitReason.STARTING)  # so the watch does not take the installation for done
             self._helm("install", *arguments, meanwhile=lambda: self._advance(set_up, helm_runs))
@@ -134,7 +134,7 @@ class Installation:
 
     def _helm(self, *words: str, meanwhile: Callable[[], object] = lambda: None) -> None:
         where = f"--kube-context={self.cluster.context}", f"--namespace={self.plan.namespace}"
-        helm.run(*words, *where, meanwhile=meanwhile, other_helm=program())
+        helm.run(*words, *where, meanwhile=meanwhile, other_helm=find_or_fetch_helm())
 
     def _make_namespaces(self) -> None:
         """Create the namespaces, marked so that Helm adopts any that the chart has too.

@@ -104,7 +104,7 @@ def _pod_requests(workload: Workload) -> Resources:
 
     def total(key: str) -> float:
         running = sum(amount(mapping_at(container.spec, "resources"), key) for container in workload.containers)
-        running += amount(mapping_at(workload.operated, "spec", "resources"), key)
+        running += amount(mapping_at(workload.custom_resource, "spec", "resources"), key)
         # Init containers run one at a time, before the others.
         initial = [amount(mapping_at(container.spec, "resources"), key) for container in workload.init_containers]
         return max([running, *initial])
@@ -144,7 +144,7 @@ def _placement_allows(neighbours: list[Workload], workload: Workload) -> bool:
 
 def _avoids(workload: Workload, other: Workload) -> bool:
     """Return whether the pods of a workload must not share a node with those of `other`."""
-    if workload is other and text_at(workload.operated, "spec", "affinity", "podAntiAffinityType") == "required":
+    if workload is other and text_at(workload.custom_resource, "spec", "affinity", "podAntiAffinityType") == "required":
         return True
     return any(
         _selects(workload, term, other) for term in mappings_at(workload.spec, "affinity", "podAntiAffinity", REQUIRED)
@@ -155,5 +155,7 @@ def _selects(workload: Workload, term: dict[str, Any], other: Workload) -> bool:
     """Return whether an affinity term or spread constraint of a workload matches the pods of `other`."""
     is_in_namespace = other.namespace in (list_at(term, "namespaces") or [workload.namespace])
     return (
-        is_in_namespace and term.get("labelSelector") is not None and other.may_match(mapping_at(term, "labelSelector"))
+        is_in_namespace
+        and term.get("labelSelector") is not None
+        and other.may_be_selected_by(mapping_at(term, "labelSelector"))
     )

@@ -67,7 +67,9 @@ class InstallPlan:
     @property
     def may_get_unseen_servers(self) -> bool:
         """Whether the cluster may get servers that the chart's render does not show."""
-        return bool(self.request.has_command or self.manifests or self.release.foreign or self.request.corrections)
+        return bool(
+            self.request.has_command or self.manifests or self.release.of_unknown_operators or self.request.corrections
+        )
 
 
 @contextmanager
@@ -81,9 +83,9 @@ def install_plan(request: InstallRequest, rules_off: dict[str, str], progress: P
         assert release  # a chart that cannot be rendered has an obstacle
         # A command may install an operator, so with one we cannot know which kinds the cluster will have.
         if not request.before_install:
-            with_crds = documents.parse(renderer.with_definitions(), "the chart's render with its crds").objects
+            with_crds = documents.parse(renderer.render_with_crds(), "the chart's render with its crds").objects
             raise_if_any(_unknown_kinds(release, [*prerequisites, *with_crds]))
-        if request.after_vault and not (release.of_kind("vault") or manifests or request.before_install):
+        if request.after_vault and not (release.servers_of_kind("vault") or manifests or request.before_install):
             raise PlatformError("--after-vault needs a Vault, and the chart has none: check its values")
         findings = {
             one.rule: one for one in chart_reading.results if isinstance(one, ChartResult) and one.status == FAIL

@@ -66,7 +66,7 @@ def install_and_test(
         experiment_choice.check_choice(options, plan, corrections)
         images = Images.of(plan)
         chart_nodes = node_count.count_needed(plan.release, node_count.machine_resources())
-        chart_identity = identity.identify(plan.renderer.pinned())
+        chart_identity = identity.identify(plan.renderer.as_local_files())
         variables = _variables_for_run(request)
         if existing_cluster:
             cluster_context = cluster.borrowed_cluster(existing_cluster, images)
@@ -128,10 +128,10 @@ def _with_namespaces(corrections: Json, plan: InstallPlan) -> Json:
     """Add the namespace of each kind of server that the chart puts outside the release's."""
     completed = dict(corrections)
     for container in plan.release.servers:
-        namespaces = {one.workload.namespace for one in plan.release.of_kind(container.kind)}
-        entry = completed.get(container.kind, {})  # None if the user has left this server out
+        namespaces = {one.workload.namespace for one in plan.release.servers_of_kind(container.server_kind)}
+        entry = completed.get(container.server_kind, {})  # None if the user has left this server out
         if plan.namespace not in namespaces and entry is not None:
-            completed[container.kind] = {"namespace": container.workload.namespace} | entry
+            completed[container.server_kind] = {"namespace": container.workload.namespace} | entry
     return completed
 
 

@@ -36,7 +36,7 @@ def check_zitadel(plan: InstallPlan, corrections: Json) -> None:
     supplies_account = any(secret.name == ACCOUNT_SECRET for release in releases for secret in release.every(SECRET))
     if supplies_account:
         return
-    for container in (container for release in releases for container in release.of_kind("identity")):
+    for container in (container for release in releases for container in release.servers_of_kind("identity")):
         tag = _ZITADEL_RELEASE.search(text_at(container.spec, "image"))
         if container.workload.replicas and tag and (int(tag["major"]), int(tag["minor"])) < _OLDEST_ZITADEL:
             raise PlatformError(
