@@ -14,6 +14,7 @@ from chaosblink.report.diagnosis.broken import group_by_reason
 from chaosblink.report.overview import view
 from chaosblink.report.overview.fault_row import FaultRow
 from chaosblink.report.overview.fault_view import (
+    TableRow,
     all_undiagnosed_promises,
     columns_in_use,
     describe_unkept,
@@ -27,10 +28,11 @@ from chaosblink.report.overview.view import untried_sentences
 from chaosblink.report.wording import RUN_VERDICT_STYLE, VERDICT_SYMBOLS, VERDICT_WORDS
 
 _PUNCTUATION = re.compile(r"(?!(?<=\d)\.\d|[ ,;'()%/-])[!-/:-@\[-`{-~]")
+"""Matches the ASCII punctuation that needs a backslash: all but a decimal point and the harmless `,;'()%/-`."""
 
 
-def summary_markdown(summary: Summary, warned: Iterable[str] = ()) -> Iterator[str]:
-    """Write the lines for a CI job's page, with users' text escaped. `warned` has the warnings from before the run."""
+def summary_markdown(summary: Summary, preflight_warnings: Iterable[str] = ()) -> Iterator[str]:
+    """Yield the lines of summary.md."""
     symbol = VERDICT_SYMBOLS[RUN_VERDICT_STYLE[summary.verdict]]
     yield f"## {symbol} {summary.verdict}: {escape_markdown(summary.sentence)}\n"
     yield f"**{view.verdict_question(summary)}** {view.verdict_answer(summary)}"
@@ -40,7 +42,8 @@ def summary_markdown(summary: Summary, warned: Iterable[str] = ()) -> Iterator[s
     yield from _markdown_failures(summary)
 
     yield "\n### What was tested?"
-    yield from [f"\n**{escape_markdown(summary.tested)}**"] if summary.tested else []
+    if summary.tested:
+        yield f"\n**{escape_markdown(summary.tested)}**"
     yield from _paragraphs(" ".join(note.text for note in view.notes_on_setup(summary)))
     yield f"\n{' · '.join(map(escape_markdown, [*summary.versions, *headline_facts(summary)]))}"
     if summary.faults:
@@ -50,7 +53,7 @@ def summary_markdown(summary: Summary, warned: Iterable[str] = ()) -> Iterator[s
     if untried := [*untried_sentences(summary), *(note.text for note in view.notes_on_skipped(summary))]:
         yield "\n### What was not tried?\n"
         yield from (f"- {escape_markdown(line)}" for line in untried)
-    yield from (f"\nBefore the run: {escape_markdown(line)}" for line in warned)
+    yield from (f"\nBefore the run: {escape_markdown(line)}" for line in preflight_warnings)
     if method := [note.text for note in view.notes_on_method(summary)]:
         yield "\n<details><summary>How it was measured</summary>"
         yield from _paragraphs(*method)
@@ -62,36 +65,48 @@ def _paragraphs(*texts: str) -> Iterator[str]:
 
 
 def _markdown_failures(summary: Summary) -> Iterator[str]:
-    """Write each diagnosis, and then each promise without one."""
+    """Yield a paragraph for each diagnosis, and then for each other reason why a promise was not kept."""
     for fault in summary.faults:
-        commands = {each.promise: each.reproduce for each in fault.broken}
-        for each in fault.diagnoses:
-            lines = [*each.lines(), ("Repeat it", commands.get(each.promises[0], ""))]
+        commands = {unkept.promise: unkept.reproduce for unkept in fault.broken}
+        for diagnosis in fault.diagnoses:
+            heading = f"\n**{escape_markdown(fault.title)}: {escape_markdown(diagnosis.headline)}**"
+            lines = [*diagnosis.lines(), ("Repeat it", commands.get(diagnosis.promises[0], ""))]
             texts = (escape_markdown(f"{label}: {text}" if label else text) for label, text in lines if text)
-            yield "<br>".join([f"\n**{escape_markdown(fault.title)}: {escape_markdown(each.headline)}**", *texts])
-    for broken, more in group_by_reason(all_undiagnosed_promises(summary)):
-        promise, found = describe_unkept(broken, more)
-        again = f"<br>Repeat it: {escape_markdown(broken.reproduce)}" if broken.reproduce else ""
-        label = VERDICT_WORDS[broken.verdict].upper()
-        yield f"\n**{label}: {escape_markdown(promise)}**<br>{escape_markdown(found)}{again}"
+            yield "<br>".join([heading, *texts])
+    for unkept, more in group_by_reason(all_undiagnosed_promises(summary)):
+        name, reason = describe_unkept(unkept, more)
+        label = VERDICT_WORDS[unkept.verdict].upper()
+        command = f"<br>Repeat it: {escape_markdown(unkept.reproduce)}" if unkept.reproduce else ""
+        yield f"\n**{label}: {escape_markdown(name)}**<br>{escape_markdown(reason)}{command}"
 
 
 def _markdown_table(faults: Sequence[FaultRow]) -> Iterator[str]:
-    shown = columns_in_use(faults)
-    yield f"\n| | {' | '.join(['When this happens', *shown.values()])} |\n|---|---|{'---|' * len(shown)}"
+    """Yield the table of faults. A fault's warnings and details go below the title of its own row."""
+    columns = columns_in_use(faults)
+    yield f"\n| | {' | '.join(['When this happens', *columns.values()])} |\n|---|---|{'---|' * len(columns)}"
     for fault in faults:
-        for position, line in enumerate(table_rows(fault)):
-            notes = [*line.remarks, *(note.text for note in fault_warnings(fault) if not position)]
-            first = escape_markdown(line.title) + "".join(f"<br><sub>{escape_markdown(note)}</sub>" for note in notes)
-            if not position and (details := "<br>".join(escape_markdown(text) for text, _ in fault_details(fault))):
-                first += f"<details><summary>Details</summary>{details}</details>"
-            cells = (_markdown_cell(line.cells[name]) if name in line.cells else "" for name in shown)
-            yield f"| {VERDICT_SYMBOLS[line.verdict]} | {' | '.join([first, *cells])} |"
+        own_row, *application_rows = table_rows(fault)
+        below_title = "".join(_small_print(note.text) for note in fault_warnings(fault))
+        if details := "<br>".join(escape_markdown(note.text) for note in fault_details(fault)):
+            below_title += f"<details><summary>Details</summary>{details}</details>"
+        yield _markdown_row(own_row, columns, below_title)
+        yield from (_markdown_row(row, columns) for row in application_rows)
 
 
-def _markdown_cell(answer: Cell) -> str:
-    strong, (figure, terms) = "**" if answer.verdict == FAIL else "", figure_and_small_print(answer)
-    return f"{strong}{escape_markdown(figure)}{strong}" + (terms and f"<br><sub>{escape_markdown(terms)}</sub>")
+def _markdown_row(row: TableRow, columns: Iterable[str], below_title: str = "") -> str:
+    title = escape_markdown(row.title) + "".join(map(_small_print, row.remarks)) + below_title
+    cells = (_markdown_cell(row.cells[column]) if column in row.cells else "" for column in columns)
+    return f"| {VERDICT_SYMBOLS[row.verdict]} | {' | '.join([title, *cells])} |"
+
+
+def _markdown_cell(cell: Cell) -> str:
+    figure, limit = figure_and_small_print(cell)
+    text = f"**{escape_markdown(figure)}**" if cell.verdict == FAIL else escape_markdown(figure)
+    return text + _small_print(limit) if limit else text
+
+
+def _small_print(text: str) -> str:
+    return f"<br><sub>{escape_markdown(text)}</sub>"
 
 
 def escape_markdown(text: str) -> str:

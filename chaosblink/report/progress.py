@@ -30,115 +30,135 @@ _DEFAULT_ROUND_S = 60
 _MAX_SHARE_DONE = 0.95
 """A round that takes longer than expected stays at this share."""
 
+_UNWRAPPED_WIDTH = 10_000
+"""Columns of a pipe, so that no line is wrapped."""
+
 
 class RoundLine(str):
-    """The line of progress with which a round begins. A retry is not `planned`."""
+    """The message with which a round begins: `EXPERIMENT: ...`. A retry is not `planned`."""
 
     planned = True
 
 
 class RunBar(ProgressColumn):
-    """Expects each round to take its usual time, scaled by how long the finished rounds took."""
+    """The bar for a whole run. Each round is expected to take its usual time, scaled as the finished ones were."""
 
     def __init__(self, rounds: Iterable[tuple[str, int]], clock: Callable[[], float] = monotonic) -> None:
         """`rounds` has the experiment and the usual seconds of each planned round."""
         super().__init__()
-        self._ahead = [(name, usual_s or _DEFAULT_ROUND_S) for name, usual_s in rounds]
-        self._usual_s, self._clock = dict(self._ahead), clock
-        self._first = self._latest = clock()
-        self._finished_s = self._current_s = 0
+        self._clock = clock
+        self._rounds_ahead = [(experiment, usual_s or _DEFAULT_ROUND_S) for experiment, usual_s in rounds]
+        self._usual_s_by_experiment = dict(self._rounds_ahead)
+        self._run_began = clock()
+        self._round_began = self._run_began
+        self._finished_usual_s = 0  # of all finished rounds together
+        self._current_usual_s = 0
 
     def begin(self, experiment: str, planned: bool = True) -> None:
         """Note that a round begins. The rounds that were planned before it will not run any more."""
-        self._latest = self._clock()
-        self._finished_s += self._current_s
-        self._current_s = self._usual_s.get(experiment, _DEFAULT_ROUND_S)
-        if planned and (this := (experiment, self._current_s)) in self._ahead:
-            del self._ahead[: self._ahead.index(this) + 1]
+        self._round_began = self._clock()
+        self._finished_usual_s += self._current_usual_s
+        self._current_usual_s = self._usual_s_by_experiment.get(experiment, _DEFAULT_ROUND_S)
+        this_round = (experiment, self._current_usual_s)
+        if planned and this_round in self._rounds_ahead:
+            del self._rounds_ahead[: self._rounds_ahead.index(this_round) + 1]
 
     def left_s(self) -> float:
-        """Return the estimate."""
-        pace = (self._latest - self._first) / self._finished_s if self._finished_s else 1
-        spent = min(self._clock() - self._latest, _MAX_SHARE_DONE * pace * self._current_s)
-        return pace * (self._current_s + sum(usual_s for _, usual_s in self._ahead)) - spent
+        """Estimate the seconds until the run ends."""
+        slowdown = (self._round_began - self._run_began) / self._finished_usual_s if self._finished_usual_s else 1
+        done_s = min(self._clock() - self._round_began, _MAX_SHARE_DONE * slowdown * self._current_usual_s)
+        ahead_usual_s = sum(usual_s for _, usual_s in self._rounds_ahead)
+        return slowdown * (self._current_usual_s + ahead_usual_s) - done_s
 
     def render(self, task: Task) -> Table:  # noqa: ARG002
-        """Draw the bar and the minutes."""
-        spent, left = self._clock() - self._first, self.left_s()
+        """Draw the bar and the minutes that are left."""
+        spent_s = self._clock() - self._run_began
+        left_s = self.left_s()
         grid = Table.grid(padding=(0, 1))
-        grid.add_row(ProgressBar(spent + left, spent, width=12), f"~{math.ceil(left / 60)} min left")
+        bar = ProgressBar(total=spent_s + left_s, completed=spent_s, width=12)
+        grid.add_row(bar, f"~{math.ceil(left_s / 60)} min left")
         return grid
 
 
-_UNWRAPPED_WIDTH = 10_000
-"""Columns of a pipe, so that no line is wrapped."""
-
-
 class ProgressDisplay:
-    """Shows a run's progress. A pipe gets a line for each round, and its steps only with `--verbose`."""
+    """Shows a run's progress. A terminal has one status line that changes, and a pipe gets a line for each round.
+
+    Call `expect` once if the rounds are known, `show` for every message, `decided` after each experiment, and `close`
+    at the end.
+    """
 
     def __init__(self, titles: Mapping[str, str] | None = None) -> None:
-        """`titles` by experiment: a user's own files are not among the shipped ones."""
+        """`titles` are by experiment. Without them, only the experiments that we ship have one."""
         self._titles = titles or {}
         self._console = Console(highlight=False, width=None if sys.stdout.isatty() else _UNWRAPPED_WIDTH)
-        self._live = (
-            is_live(self._console) and MAILBOX_VARIABLE not in os.environ
-        )  # the user's command needs the terminal
-        cut = Column(ratio=1, no_wrap=True, overflow="ellipsis")
-        columns = SpinnerColumn(), TimeElapsedColumn(), TextColumn("{task.description}", markup=False, table_column=cut)
-        # once a second: the measurement needs the machine
-        self._line = Progress(*columns, console=self._console, transient=True, expand=True, refresh_per_second=1)
-        self._round = ""
+        users_command_needs_terminal = MAILBOX_VARIABLE in os.environ
+        self._has_status_line = is_live(self._console) and not users_command_needs_terminal
+        one_line = Column(ratio=1, no_wrap=True, overflow="ellipsis")
+        self._status_line = Progress(
+            SpinnerColumn(),
+            TimeElapsedColumn(),
+            TextColumn("{task.description}", markup=False, table_column=one_line),
+            console=self._console,
+            transient=True,
+            expand=True,
+            refresh_per_second=1,  # seldom, because the measurement needs the CPU
+        )
+        self._current_round = ""
         self._bar = RunBar([])
 
     def expect(self, rounds: Iterable[tuple[str, int]]) -> None:
         """Add a bar with the time left, given the experiment and the usual seconds of each planned round."""
         self._bar = RunBar(rounds)
-        self._line.columns = SpinnerColumn(), self._bar, self._line.columns[-1]
+        text_column = self._status_line.columns[-1]
+        self._status_line.columns = SpinnerColumn(), self._bar, text_column
 
-    def show(self, text: str) -> None:
-        """Show what the run does now. A terminal replaces a round, and its indented steps, with the next one."""
-        name, colon, rest = text.partition(": ")
-        line, is_step = f"{self._title(name)}{colon}{rest}", text.startswith(" ")
-        if self._live and isinstance(text, RoundLine):
+    def show(self, message: str) -> None:
+        """Show what the run does now. An indented message is a step of the current round."""
+        experiment, colon, rest = message.partition(": ")
+        text = f"{self._title(experiment)}{colon}{rest}"
+        is_step = message.startswith(" ")
+        if self._has_status_line and isinstance(message, RoundLine):
             self.close()
-            self._round = line
-            self._bar.begin(name, text.planned)
-            self._line.add_task(line, total=None)
-            self._line.start()
-        elif not is_step or (is_verbose() and not self._live):
-            self._console.print(Text(line))
-        elif self._line.task_ids:
-            self._line.update(self._line.task_ids[0], description=f"{self._round}, {line.strip()}")
+            self._current_round = text
+            self._bar.begin(experiment, message.planned)
+            self._status_line.add_task(text, total=None)
+            self._status_line.start()
+        elif not is_step or (is_verbose() and not self._has_status_line):
+            self._console.print(Text(text))
+        elif self._status_line.task_ids:
+            description = f"{self._current_round}, {text.strip()}"
+            self._status_line.update(self._status_line.task_ids[0], description=description)
 
     def decided(self, verdicts: Sequence[Verdict]) -> None:
-        """Count the promises of an experiment that was run, and list them with `--verbose`."""
+        """Count the kept promises of an experiment that has ended, and list them all with `--verbose`."""
         self.close()
-        if all(verdict.verdict == NOT_RUN for verdict in verdicts):
+        judged = sum(verdict.verdict != NOT_RUN for verdict in verdicts)
+        if not judged:
             return
         kept = sum(verdict.verdict == PASS for verdict in verdicts)
-        judged = sum(verdict.verdict != NOT_RUN for verdict in verdicts)
-        named = self._title(verdicts[0].experiment)
-        self._console.print(Text(f"{named}: {kept} of {judged} promises kept", "bold"))
-        if not is_verbose():
-            return
-        reasons: dict[str, list[Verdict]] = {}
-        for verdict in verdicts:
-            reasons.setdefault("" if verdict.verdict == PASS else verdict.why, []).append(verdict)
-        for why, sharing in reasons.items():
-            for verdict in sharing:
-                worst = verdict.measured.max
-                took = f" ({format_duration(worst)})" if worst and verdict.unit.startswith("ms") else ""
-                mark = Text(f"{VERDICT_SYMBOLS[verdict.verdict]} ", COLOURS[verdict.verdict])
-                self._console.print(indented(mark + Text(verdict.sentence + took), 2))
-            if why:
-                self._console.print(indented(Text(shorten(why, MAX_REASON_LENGTH), "dim"), 4))
+        self._console.print(Text(f"{self._title(verdicts[0].experiment)}: {kept} of {judged} promises kept", "bold"))
+        if is_verbose():
+            self._list_promises(verdicts)
 
     def close(self) -> None:
-        """Remove the changing line, if there is one."""
-        if self._line.task_ids:
-            self._line.stop()
-            self._line.remove_task(self._line.task_ids[0])
+        """Remove the status line, if one is shown. The next round brings it back."""
+        if self._status_line.task_ids:
+            self._status_line.stop()
+            self._status_line.remove_task(self._status_line.task_ids[0])
+
+    def _list_promises(self, verdicts: Sequence[Verdict]) -> None:
+        """Print each promise with its worst time. Those that failed for the same reason are followed by it once."""
+        by_reason: dict[str, list[Verdict]] = {}
+        for verdict in verdicts:
+            by_reason.setdefault("" if verdict.verdict == PASS else verdict.why, []).append(verdict)
+        for why, group in by_reason.items():
+            for verdict in group:
+                worst = verdict.measured.max
+                took = f" ({format_duration(worst)})" if worst and verdict.unit.startswith("ms") else ""
+                symbol = Text(f"{VERDICT_SYMBOLS[verdict.verdict]} ", COLOURS[verdict.verdict])
+                self._console.print(indented(symbol + Text(verdict.sentence + took), 2))
+            if why:
+                self._console.print(indented(Text(shorten(why, MAX_REASON_LENGTH), "dim"), 4))
 
     def _title(self, experiment: str) -> str:
         return self._titles.get(experiment) or experiment_title(experiment)

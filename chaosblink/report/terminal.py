@@ -1,4 +1,8 @@
-"""Prints a chaos run: the current round in one changing line, decided promises, and the summary (also as Markdown)."""
+"""Prints the summary of a chaos run in the terminal. `view` and `fault_view` decide what it says.
+
+A promise is an assertion about an experiment. A `Diagnosis` explains several that broke together; any other promise
+that was not kept is printed with its plain reason. A `Note` is a text with the verdict whose colour it takes.
+"""
 
 from __future__ import annotations
 
@@ -6,6 +10,7 @@ import re
 import sys
 from collections.abc import Iterable
 from textwrap import shorten
+from typing import NamedTuple
 
 from rich.console import Console
 from rich.text import Text
@@ -24,7 +29,6 @@ from chaosblink.report.overview.fault_view import (
 )
 from chaosblink.report.overview.notes import Note
 from chaosblink.report.overview.summary import Summary, all_reasons, headline_facts
-from chaosblink.report.overview.view import untried_sentences
 from chaosblink.report.terminal_style import COLOURS, MAX_REASON_LENGTH, indented
 from chaosblink.report.terminal_table import fault_table
 from chaosblink.report.wording import RUN_VERDICT_STYLE, VERDICT_WORDS
@@ -35,53 +39,74 @@ _LONG_UNEXPLAINED_MS = 5000
 PIPE_WIDTH = 80
 _WITHOUT_EVIDENCE = "Next: Missing evidence fails a run. Fix what is named above, and run again."
 MAX_FAILURES = 5
-"""Reasons of broken promises that are printed: more would push the faults off the screen."""
+"""The most failures that are printed, because more would push the table of faults off the screen."""
+_UNBREAKABLE_WORD = re.compile(r"(?:`[^`]*`|\(limit |\d s\b| (?= )|[^ ])+")
+"""Matches a word, which takes in the spaces within a `command`, a time such as `(limit 6 s)`, or a run of spaces."""
+
+
+class _Failure(NamedTuple):
+    """A promise that was not kept, how many `more` have the same reason, and its diagnosis if it has one."""
+
+    promise: UnkeptPromise
+    more: int = 0
+    diagnosis: Diagnosis | None = None
 
 
 def print_summary(summary: Summary, console: Console | None = None) -> None:
     """Print the verdict, what was broken, a row for each fault, and what was not run; colours on a terminal only."""
     console = console or Console(width=None if sys.stdout.isatty() else PIPE_WIDTH, highlight=False)
-    word = Text(summary.verdict, style=f"bold {COLOURS[RUN_VERDICT_STYLE[summary.verdict]]}")
-    console.print(word + Text(f"   {summary.sentence}"))
-    if summary.tested:
-        console.print(Text(summary.tested, "bold"))
-    *facts, ours = headline_facts(summary)
-    line = "   ".join([*facts, ours])
-    console.print(Text(line if len(line) <= console.width else f"{'   '.join(facts)}\n{ours}"))
-    if conditions := " ".join(note.text for note in view.notes_on_setup(summary)):
-        console.print(Text(conditions))
+    _print_headline(summary, console)
     _print_notes(view.notes_on_verdict(summary), console, as_list=True)
     _print_failures(summary, console)
     _print_notes([Note(summary.comparison)], console)
     for line in summary.changed_figures:
         console.print(indented(Text(line), 2))
-    for broken, more in all_reasons(summary) if is_verbose() else ():
-        _print_reason(broken, more, broken.why, console)
-        _print_repeat(broken, console)
+    if is_verbose():
+        for promise, more in all_reasons(summary):
+            _print_reason(promise, more, promise.why, console)
+            _print_repeat_command(promise, console)
+    _print_faults(summary, console)
+    _print_notes(view.cautions(summary), console)
+    _print_notes(view.notes_on_skipped(summary), console, as_list=True)
+    if is_verbose() or RUN_VERDICT_STYLE[summary.verdict] != FAIL:  # after a failure, the reader has enough to do
+        _print_notes([Note(" ".join(view.untried_sentences(summary)))], console)
+    if is_verbose():
+        _print_notes([*view.notes_on_method(summary), *map(Note, summary.scope.rules)], console)
+    else:
+        _print_notes(view.notes_on_repeats(summary), console)
+
+
+def _print_headline(summary: Summary, console: Console) -> None:
+    """Print the verdict, and what was tested."""
+    verdict = Text(summary.verdict, style=f"bold {COLOURS[RUN_VERDICT_STYLE[summary.verdict]]}")
+    console.print(verdict + Text(f"   {summary.sentence}"))
+    if summary.tested:
+        console.print(Text(summary.tested, "bold"))
+    *facts, our_version = headline_facts(summary)
+    line = "   ".join([*facts, our_version])
+    console.print(Text(line if len(line) <= console.width else f"{'   '.join(facts)}\n{our_version}"))
+    if setup := " ".join(note.text for note in view.notes_on_setup(summary)):
+        console.print(Text(setup))
+
+
+def _print_faults(summary: Summary, console: Console) -> None:
+    """Print the table of faults, and then the notes on each."""
     if summary.faults:
         console.print("", *fault_table(summary.faults, console.width))
     _print_notes([Note(summary.people)], console)
     for fault in summary.faults:
         if notes := [*fault_warnings(fault), *_details_to_print(fault)]:
             console.print(Text(f"\n{fault.title}:", "bold"))
-            console.print(*(indented(Text(text, COLOURS.get(look, "")), 2) for text, look in notes))
-    _print_notes(view.cautions(summary), console)
-    _print_notes(view.notes_on_skipped(summary), console, as_list=True)
-    if is_verbose() or RUN_VERDICT_STYLE[summary.verdict] != FAIL:  # after a failure, the reader has enough to do
-        _print_notes([Note(" ".join(untried_sentences(summary)))], console)
-    method = (
-        [*view.notes_on_method(summary), *map(Note, summary.scope.rules)]
-        if is_verbose()
-        else view.notes_on_repeats(summary)
-    )
-    _print_notes(method, console)
+            console.print(*(indented(Text(note.text, COLOURS.get(note.look, "")), 2) for note in notes))
 
 
 def _print_notes(notes: Iterable[Note], console: Console, as_list: bool = False) -> None:
-    """Print each note as a paragraph, or as an entry with a hanging indent."""
-    for position, (text, look) in enumerate(note for note in notes if note.text):
-        wrapped = _wrap(Text.assemble((text, COLOURS.get(look, ""))), console, 0, 2 if as_list else 0)
-        console.print(Text("" if as_list and position else "\n") + wrapped, soft_wrap=True)
+    """Print each note that is not empty as a paragraph, or as an entry with a hanging indent."""
+    for position, note in enumerate(note for note in notes if note.text):
+        text = Text.assemble((note.text, COLOURS.get(note.look, "")))
+        wrapped = _wrap(text, console.width, first_indent=0, later_indent=2 if as_list else 0)
+        blank_line = "" if as_list and position > 0 else "\n"
+        console.print(Text(blank_line) + wrapped, soft_wrap=True)
 
 
 def _details_to_print(fault: FaultRow) -> list[Note]:
@@ -90,63 +115,79 @@ def _details_to_print(fault: FaultRow) -> list[Note]:
         return fault_details(fault, in_full=True)
     if fault.verdict in (FAIL, UNKNOWN):
         return [*map(Note, fault.stages)] if fault.diagnoses else fault_story(fault)
-    puzzling = any(each.unexplained and each.ms >= _LONG_UNEXPLAINED_MS for each in fault.spent)
-    return fault_story(fault)[:2] if puzzling or fault.writes.verdict == NOT_TIMED else []
+    is_puzzling = any(stage.unexplained and stage.ms >= _LONG_UNEXPLAINED_MS for stage in fault.spent)
+    if is_puzzling or fault.writes.verdict == NOT_TIMED:
+        return fault_story(fault)[:2]  # it begins with where the seconds of the outage went
+    return []
 
 
 def _print_failures(summary: Summary, console: Console) -> None:
-    """Print the most urgent diagnoses, and the promises without one. `--verbose` lists every promise further down."""
-    diagnoses = {(fault.experiment, one.promises[0]): one for fault in summary.faults for one in fault.diagnoses}
-    leading = [
-        each for fault in summary.faults for each in fault.broken if (each.experiment, each.promise) in diagnoses
+    """Print the most urgent failures. Lost data is never left out."""
+    failures = _failures(summary)
+    shown = [
+        failure
+        for position, failure in enumerate(failures)
+        if position < MAX_FAILURES or failure.promise.lost_data or is_verbose()
     ]
-    every = [(each, 0) for each in leading] + (
-        [] if is_verbose() else group_by_reason(all_undiagnosed_promises(summary))
-    )
-    every.sort(key=lambda each: urgency(each[0]))
-    listed = [
-        each for position, each in enumerate(every) if position < MAX_FAILURES or each[0].lost_data or is_verbose()
-    ]
-    last = {broken.reproduce: broken for broken, _ in listed}
-    for broken, more in listed:
-        if diagnosis := diagnoses.get((broken.experiment, broken.promise)):
-            _print_diagnosis(broken.experiment, diagnosis, console)
+    # Failures may share the command that repeats them. It is printed once, after the last of them.
+    last_by_command = {failure.promise.reproduce: failure for failure in shown}
+    for failure in shown:
+        promise = failure.promise
+        if failure.diagnosis:
+            _print_diagnosis(promise.experiment, failure.diagnosis, console)
         else:
-            why = f"{broken.experiment}, {broken.told}" if broken.told else broken.why
-            _print_reason(broken, more, shorten(why, MAX_REASON_LENGTH), console)
-            if summary.verdict == "UNKNOWN" and broken.reproduce and broken is listed[0][0]:
+            why = f"{promise.experiment}, {promise.told}" if promise.told else promise.why  # `told` is plainer
+            _print_reason(promise, failure.more, shorten(why, MAX_REASON_LENGTH), console)
+            if summary.verdict == "UNKNOWN" and promise.reproduce and failure is shown[0]:
                 console.print(indented(Text(_WITHOUT_EVIDENCE), 2))
-        if broken is last[broken.reproduce]:
-            _print_repeat(broken, console)
-    if len(every) > len(listed):
-        console.print(f"\nand {len(every) - len(listed)} more in the report, or with --verbose")
+        if failure is last_by_command[promise.reproduce]:
+            _print_repeat_command(promise, console)
+    if len(failures) > len(shown):
+        console.print(f"\nand {len(failures) - len(shown)} more in the report, or with --verbose")
+
+
+def _failures(summary: Summary) -> list[_Failure]:
+    """Return one failure for each diagnosis and for each other reason, the most urgent first."""
+    failures = []
+    for fault in summary.faults:
+        by_first_promise = {diagnosis.promises[0]: diagnosis for diagnosis in fault.diagnoses}
+        for promise in fault.broken:
+            if diagnosis := by_first_promise.get(promise.promise):
+                failures.append(_Failure(promise, diagnosis=diagnosis))
+    if not is_verbose():  # `--verbose` lists every reason further down
+        failures += [_Failure(promise, more) for promise, more in group_by_reason(all_undiagnosed_promises(summary))]
+    return sorted(failures, key=lambda failure: urgency(failure.promise))
 
 
 def _print_diagnosis(experiment: str, diagnosis: Diagnosis, console: Console) -> None:
     headline = Text.assemble(("\nBROKEN", COLOURS[FAIL]), f"  {experiment}: ", (diagnosis.headline, "bold"))
-    console.print(_wrap(headline, console, 0, 8), soft_wrap=True)
+    console.print(_wrap(headline, console.width, first_indent=0, later_indent=8), soft_wrap=True)
     for label, text in [*diagnosis.lines(), ("Evidence", diagnosis.evidence)]:
-        line = Text.assemble((label and f"{label}: ", "bold"), text)
-        console.print(_wrap(line, console, 2, 4 if label else 2), soft_wrap=True)
+        line = Text.assemble((f"{label}: " if label else "", "bold"), text)
+        console.print(_wrap(line, console.width, first_indent=2, later_indent=4 if label else 2), soft_wrap=True)
 
 
-def _wrap(text: Text, console: Console, first: int, later: int) -> Text:
-    """Wrap a text with a hanging indent, but never within a `command`, a path or a time."""
-    wrapped, column = Text(" " * (first - 1)), first - 1
-    for position, word in enumerate(re.finditer(r"(?:`[^`]*`|\(limit |\d s\b| (?= )|[^ ])+", text.plain)):
-        if position and column + 1 + len(word[0]) > console.width:
-            wrapped.append("\n" + " " * (column := later - 1))
+def _wrap(text: Text, width: int, *, first_indent: int, later_indent: int) -> Text:
+    """Wrap a text with a hanging indent. Unlike rich, never break a `command`, a path or a time."""
+    # Each word is written after a space, so a line starts one column short of its indent. At -1, that space is dropped.
+    column = first_indent - 1
+    wrapped = Text(" " * column)
+    for position, word in enumerate(_UNBREAKABLE_WORD.finditer(text.plain)):
+        if position > 0 and column + 1 + len(word[0]) > width:
+            column = later_indent - 1
+            wrapped.append("\n" + " " * column)
         wrapped += Text(" " if column >= 0 else "") + text[word.start() : word.end()]
         column += 1 + len(word[0])
     return wrapped
 
 
-def _print_reason(broken: UnkeptPromise, more: int, why: str, console: Console) -> None:
-    label = Text(f"\n{VERDICT_WORDS[broken.verdict].upper()}: ", style=COLOURS[broken.verdict])
-    console.print(label + Text(describe_unkept(broken, more)[0]))
+def _print_reason(promise: UnkeptPromise, more: int, why: str, console: Console) -> None:
+    label = Text(f"\n{VERDICT_WORDS[promise.verdict].upper()}: ", style=COLOURS[promise.verdict])
+    name, _ = describe_unkept(promise, more)
+    console.print(label + Text(name))
     console.print(indented(Text(why), 2))
 
 
-def _print_repeat(broken: UnkeptPromise, console: Console) -> None:
-    if broken.reproduce:
-        console.print(Text(f"  repeat it: {broken.reproduce}"), soft_wrap=True)
+def _print_repeat_command(promise: UnkeptPromise, console: Console) -> None:
+    if promise.reproduce:
+        console.print(Text(f"  repeat it: {promise.reproduce}"), soft_wrap=True)

@@ -7,13 +7,11 @@ from rich.text import Text
 
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN
 
+COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
 MAX_REASON_LENGTH = 400
-"""Characters of a reason; the report has all of it."""
+"""The most characters of a reason that are printed. The report has all of it."""
 
 
 def indented(text: Text, by: int) -> Padding:
     """Indent a text, including its wrapped lines."""
     return Padding(text, (0, 0, 0, by), expand=False)
-
-
-COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from rich.console import RenderableType
 from rich.padding import Padding
@@ -12,7 +12,7 @@ from rich.text import Text
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, UNKNOWN
 from chaosblink.report.cells import Cell
 from chaosblink.report.overview.fault_row import FaultRow
-from chaosblink.report.overview.fault_view import columns_in_use, table_rows
+from chaosblink.report.overview.fault_view import TableRow, columns_in_use, table_rows
 from chaosblink.report.terminal_style import COLOURS
 from chaosblink.report.wording import NO_FIGURE, VERDICT_SYMBOLS
 
@@ -24,35 +24,56 @@ _HEADINGS = {
 }
 _FAULT_HEADING = "when this happens"
 _GAP = 2
+"""Characters before each column of figures."""
+_SYMBOL_WIDTH = 2
 
 
 def fault_table(faults: Sequence[FaultRow], width: int) -> Iterator[RenderableType]:
-    """Yield the table's parts. A title that does not fit into `width` columns wraps within its own column."""
-    shown, lines = columns_in_use(faults), [line for fault in faults for line in table_rows(fault)]
-    rows = [[Text(), *(Text(each, "dim") for each in (f"\n{_FAULT_HEADING}", *(_HEADINGS[name] for name in shown)))]]
-    for line in lines:
-        cells = (_cell_text(line.cells[name]) if name in line.cells else Text() for name in shown)
-        rows.append([Text(VERDICT_SYMBOLS[line.verdict], COLOURS[line.verdict]), Text(line.title), *cells])
-    _, titles, *widths = (
-        max(part.cell_len for cell in each for part in cell.split()) for each in zip(*rows, strict=True)
+    """Yield the table's parts. Each row is a grid of its own, so that its remarks can use the whole `width`."""
+    columns = columns_in_use(faults)
+    rows = [row for fault in faults for row in table_rows(fault)]
+    header = [Text(), Text(f"\n{_FAULT_HEADING}", "dim"), *(Text(_HEADINGS[column], "dim") for column in columns)]
+    body = [_row_texts(row, columns) for row in rows]
+    widths = _column_widths([header, *body], width)
+    yield _one_row_grid(header, widths)
+    for row, texts in zip(rows, body, strict=True):
+        yield _one_row_grid(texts, widths)
+        yield from (Padding.indent(Text(remark), 4) for remark in row.remarks)
+
+
+def _row_texts(row: TableRow, columns: Iterable[str]) -> list[Text]:
+    """Return the symbol of a row's verdict, its title, and its figures."""
+    figures = (_cell_text(row.cells[column]) if column in row.cells else Text() for column in columns)
+    return [Text(VERDICT_SYMBOLS[row.verdict], COLOURS[row.verdict]), Text(row.title), *figures]
+
+
+def _column_widths(rows: list[list[Text]], total_width: int) -> list[int]:
+    """Give the figures the width that they need, and let the titles wrap within the rest."""
+    _, title_width, *figure_widths = (
+        max(line.cell_len for text in column for line in text.split()) for column in zip(*rows, strict=True)
     )
-    room = max(len(_FAULT_HEADING), width - 2 - sum(widths) - _GAP * len(widths))
-    widths = [2, min(room, titles), *(_GAP + each for each in widths)]
-    for row, remarks in zip(rows, [[], *(line.remarks for line in lines)], strict=True):
-        grid = Table.grid(*(Column(width=each, overflow="fold") for each in widths))
-        grid.add_row(*row[:2], *(Padding.indent(cell, _GAP) for cell in row[2:]))
-        yield grid
-        yield from (Padding.indent(Text(remark), 4) for remark in remarks)
+    with_gaps = [_GAP + width for width in figure_widths]
+    room_for_titles = max(len(_FAULT_HEADING), total_width - _SYMBOL_WIDTH - sum(with_gaps))
+    return [_SYMBOL_WIDTH, min(room_for_titles, title_width), *with_gaps]
 
 
-def _cell_text(answer: Cell) -> Text:
+def _one_row_grid(texts: list[Text], widths: list[int]) -> Table:
+    symbol, title, *figures = texts
+    grid = Table.grid(*(Column(width=width, overflow="fold") for width in widths))
+    grid.add_row(symbol, title, *(Padding.indent(figure, _GAP) for figure in figures))
+    return grid
+
+
+def _cell_text(cell: Cell) -> Text:
     """Return `4.2 / 6 s` or `16.2 > 6 s`, in its verdict's colour unless all is well."""
-    figure, limit = answer.figure or answer.measured, answer.figures.get("promised")
-    if not answer.is_measured:
-        figure = "?" if answer.verdict in (UNKNOWN, FAIL) else NO_FIGURE
-    elif answer.is_unlimited:
-        return Text(f"{figure}, {answer.limit}", "bold yellow")
-    elif answer.limit:
-        beyond = not limit or (answer.figures.get("judged", answer.figures.get("worst")) or 0) > limit
-        figure = f"{figure.removesuffix(' s')} {'>' if beyond else '/'} {answer.limit}"
-    return Text(figure, "bold" if answer.verdict in (PASS, NOT_RUN) else f"bold {COLOURS[answer.verdict]}")
+    figure = cell.figure or cell.measured
+    if not cell.is_measured:
+        figure = "?" if cell.verdict in (UNKNOWN, FAIL) else NO_FIGURE
+    elif cell.is_unlimited:
+        return Text(f"{figure}, {cell.limit}", "bold yellow")
+    elif cell.limit:
+        limit_ms = cell.figures.get("promised")  # missing if the limit is 0 s, which is shown only when exceeded
+        judged_ms = cell.figures.get("judged", cell.figures.get("worst")) or 0
+        exceeds_limit = not limit_ms or judged_ms > limit_ms
+        figure = f"{figure.removesuffix(' s')} {'>' if exceeds_limit else '/'} {cell.limit}"
+    return Text(figure, "bold" if cell.verdict in (PASS, NOT_RUN) else f"bold {COLOURS[cell.verdict]}")

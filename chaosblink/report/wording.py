@@ -1,4 +1,8 @@
-"""The words, symbols and number formats that all parts of the report share."""
+"""The words, symbols and number formats that all parts of the report share.
+
+A promise is an assertion about an experiment, and a `Verdict` is its result; tests have verdicts too. A component is a
+product under test, and a store is one replicated database of a component.
+"""
 
 from __future__ import annotations
 
@@ -48,6 +52,16 @@ def component_class(component: str) -> type[Server]:
         return SERVER_CLASSES[component]
     except (KeyError, PlatformError):
         return Server
+
+
+def component_title(component: str) -> str:
+    """Return a component's name for a reader, such as `PostgreSQL`."""
+    return component_class(component).title or component
+
+
+def component_of_store(store: str) -> str:
+    """Return `redis` for the store `redis-1`."""
+    return store.partition("-")[0]
 
 
 def promise_sentence(verdict: Verdict) -> str:
@@ -102,8 +116,13 @@ def format_amount(value: Any, unit: str = "") -> str:
     """Write a number with its unit, `12,000 ms`; a missing one as a dash, so that it is seen."""
     if isinstance(value, bool) or not isinstance(value, int | float):
         return NO_FIGURE if value in (None, "") else str(value)
-    digits = 0 if abs(value) >= 100 or float(value).is_integer() else 1 if abs(value) >= 10 else 2
-    return f"{value:,.{digits}f} {unit}".rstrip()
+    if abs(value) >= 100 or float(value).is_integer():
+        decimals = 0
+    elif abs(value) >= 10:
+        decimals = 1
+    else:
+        decimals = 2
+    return f"{value:,.{decimals}f} {unit}".rstrip()
 
 
 def with_no_break_spaces(text: str) -> str:

@@ -129,7 +129,7 @@ def test_a_cell_has_the_worst_verdict_and_belongs_to_the_component_that_was_hit(
     found = covered((storm, FAIL), (a_round(("lag", "redis/replica"), ("kill", "redis/master")), PASS))
     tried = {part: {kind: word for kind, word in row.items() if word != NOT_RUN} for part, row in found.grid.items()}
     assert tried == {"Redis": {"crash": FAIL}, "Vault": {"freeze": FAIL}}
-    assert found.gaps() == (
+    assert found.describe_gaps() == (
         "Not tried: any hand-over, partition, slow network or disk fault; crash of Vault; freeze of Redis."
     )
 

@@ -1,7 +1,7 @@
-"""Words the cells of a fault's row: writes, logins, data, and the user's own applications.
+"""The cells of the table of faults. Each module here words one kind: writes, logins, data, or an application.
 
-Every figure and verdict comes from `judgement.impact`. A cell shows one figure against its limit. Remarks stand below
-the row and say what that figure would hide; details are folded away.
+Every figure and verdict comes from `judgement.impact`. A cell shows one figure against the limit that a promise (an
+assertion about the experiment) sets.
 """
 
 from __future__ import annotations
@@ -23,7 +23,9 @@ class Cell:
     figures: CellNumbers = field(default_factory=dict)
     """The numbers behind the words; times are in ms."""
     details: list[str] = field(default_factory=list)
+    """Further figures, which are folded away."""
     remarks: list[str] = field(default_factory=list)
+    """What the figure alone would hide. They stand below the row."""
     figure: str = ""
     """The one figure that the table shows, if that is not `measured`."""
     limit: str = ""

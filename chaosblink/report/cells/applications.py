@@ -41,39 +41,57 @@ class ApplicationRow:
 
 def application_row(application: ApplicationImpact, rate: str) -> ApplicationRow:
     """Word an application's row. `rate` is the requests a second that it got, or empty."""
-    aftermath = [*application.after.worse, *([BACK_ONLY_AFTER_UNDO] if application.after.needed_undo else [])]
-    details, remarks = [f"at {rate} requests a second"] if rate else [], [f"it {how}" for how in aftermath]
+    details = [f"at {rate} requests a second"] if rate else []
+    remarks = [f"it {how}" for how in application.after.worse]  # in which ways it stayed worse after the fault
+    if application.after.needed_undo:
+        remarks.append(f"it {BACK_ONLY_AFTER_UNDO}")
     if bound := application.time.bound:
         details += notes_on_older_rule(application.time)
-        remarks += filter(None, [explain_surprising_verdict(application.time, bound, "requests")])
-    service = replace(_application_service(application), details=details, remarks=remarks)
+        if remark := explain_surprising_verdict(application.time, bound, clients="requests"):
+            remarks.append(remark)
     return ApplicationRow(
-        store_of(application.path).removeprefix(USER_PATH_PREFIX), service, _application_data(application)
+        name=store_of(application.path).removeprefix(USER_PATH_PREFIX),
+        service=replace(_service_cell(application), details=details, remarks=remarks),
+        data=_data_cell(application),
     )
 
 
-def _application_service(application: ApplicationImpact) -> Cell:
+def _service_cell(application: ApplicationImpact) -> Cell:
+    """Word the application's time without service in its worst round."""
     if not (promise := application.service):
         return Cell(NOT_MEASURED, NOTHING_PROMISED, application.service_verdict, is_measured=False)
-    after = LIMIT_SUFFIXES.get(promise.checker, "")
-    ms = application.time.limited_ms if promise.worst is not None and application.time.by_round else promise.worst
-    is_measured = ms is not None or promise.verdict == FAIL
-    if ms is None:
-        measured = figure = "not back" if is_measured else NOT_MEASURED
+    suffix = LIMIT_SUFFIXES.get(promise.checker, "")  # such as ` after the fault's end`
+    has_recorded_outages = promise.worst is not None and application.time.by_round
+    down_ms = application.time.limited_ms if has_recorded_outages else promise.worst
+    never_back = down_ms is None and promise.verdict == FAIL
+    if down_ms is None:
+        measured = figure = "not back" if never_back else NOT_MEASURED
     else:
-        measured = (
-            f"down for {format_duration(ms)}{after}" if ms or promise.checker == AFTER_HEAL_CHECKER else "stayed up"
-        )
-        figure = format_outage_ms(ms)
-    limit, numbers = format_duration(promise.bound) + after, {"worst": ms, "promised": promise.bound}
-    cell = Cell(measured, limit, application.service_verdict, numbers, figure=figure, limit=limit)
-    return replace(cell, is_measured=is_measured, is_unlimited=promise.bound is None)
+        # If the time counts from the fault's end, zero does not mean that the application stayed up.
+        stayed_up = not down_ms and promise.checker != AFTER_HEAL_CHECKER
+        measured = "stayed up" if stayed_up else f"down for {format_duration(down_ms)}{suffix}"
+        figure = format_outage_ms(down_ms)
+    limit = format_duration(promise.bound) + suffix
+    return Cell(
+        measured=measured,
+        promised=limit,
+        verdict=application.service_verdict,
+        figures={"worst": down_ms, "promised": promise.bound},
+        figure=figure,
+        limit=limit,
+        is_measured=down_ms is not None or never_back,
+        is_unlimited=promise.bound is None,
+    )
 
 
-def _application_data(application: ApplicationImpact) -> Cell:
-    promise, lost, written = application.loss, application.writes.lost, application.writes.acknowledged
-    verdict, promised = (promise.verdict, describe_allowed_loss(promise)) if promise else (NOT_RUN, NOTHING_PROMISED)
+def _data_cell(application: ApplicationImpact) -> Cell:
+    """Word the application's lost writes. Only a kept promise shows that none were lost."""
+    promise = application.loss
+    verdict = promise.verdict if promise else NOT_RUN
+    promised = describe_allowed_loss(promise) if promise else NOTHING_PROMISED
+    lost = application.writes.lost
     if not lost and verdict != PASS:
-        return Cell(NOT_MEASURED, promised, verdict, {"lost": lost}, is_measured=False)
-    cell = Cell(f"{lost:,} of {written:,} lost", promised, verdict, {"lost": lost}, figure="none")
+        return Cell(NOT_MEASURED, promised, verdict, figures={"lost": lost}, is_measured=False)
+    measured = f"{lost:,} of {application.writes.acknowledged:,} lost"
+    cell = Cell(measured, promised, verdict, figures={"lost": lost}, figure="none")
     return with_lost_writes(cell, lost, promise) if lost else cell

@@ -13,7 +13,7 @@ from chaosblink.judgement.checkers.facts import format_duration, join_names
 from chaosblink.judgement.checkers.server_copies import BY_DIRECT_WRITER, THROUGH_SERVICE, WriteTally
 from chaosblink.judgement.impact.stored_data import DataImpact
 from chaosblink.recording.verdicts import FAIL, NOT_TIMED, PASS, UNKNOWN, Verdict
-from chaosblink.report.cells import NOT_MEASURED, NOTHING_PROMISED, Cell, CellNumbers
+from chaosblink.report.cells import NOT_MEASURED, NOTHING_PROMISED, Cell
 
 _KINDS_OF_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
 _ROUTE_WORDS = {THROUGH_SERVICE: "through the service", BY_DIRECT_WRITER: "sent straight to a server"}
@@ -25,11 +25,17 @@ def data_cell(data: DataImpact) -> Cell:
     damage = ", ".join(f"{count:,.0f} {what}" for what, count in counts.items() if count)
     if not (data.promise or damage):
         return Cell(NOT_MEASURED, NOTHING_PROMISED, data.verdict, remarks=data.wrong, is_measured=False)
-    with_wait = " with WAIT" if data.only_confirmed else ""
-    promised = describe_allowed_loss(data.promise) + with_wait if data.promise else NOTHING_PROMISED
-    numbers: CellNumbers = {"lost": data.lost, "phantom": data.phantom, "duplicate": data.duplicate}
-    figure = NOT_MEASURED if data.promise and data.promise.verdict == UNKNOWN else "none"
-    cell = Cell(damage, promised, data.verdict, numbers, [*_data_details(data)], figure=figure)
+    promised = NOTHING_PROMISED
+    if data.promise:
+        promised = describe_allowed_loss(data.promise) + (" with WAIT" if data.only_confirmed else "")
+    cell = Cell(
+        measured=damage,
+        promised=promised,
+        verdict=data.verdict,
+        figures={"lost": data.lost, "phantom": data.phantom, "duplicate": data.duplicate},
+        details=[*_data_details(data)],
+        figure=NOT_MEASURED if data.promise and data.promise.verdict == UNKNOWN else "none",
+    )
     if data.lost:
         cell = with_lost_writes(cell, data.lost, data.promise, data.only_confirmed)
     if data.phantom or data.duplicate:
@@ -38,12 +44,12 @@ def data_cell(data: DataImpact) -> Cell:
         cell = _without_damage(cell, data)
     if data.not_looked_for and cell.is_measured:
         cell = _with_unchecked_writes(cell, data.not_looked_for)
-    return cell.with_remarks(*data.wrong)
+    return cell.with_remarks(*data.wrong)  # what else is wrong with the data, in words
 
 
 def describe_allowed_loss(promise: Verdict) -> str:
     """Say what a promise allows to be lost: nothing, or what was written shortly before or after the fault."""
-    side = promise.unit.partition(" ")[2] or "of an interruption"
+    side = promise.unit.partition(" ")[2] or "of an interruption"  # from a unit such as `ms before the fault`
     return f"only within {format_duration(promise.bound)} {side}" if promise.bound else "none"
 
 
@@ -69,16 +75,23 @@ def _without_damage(cell: Cell, data: DataImpact) -> Cell:
     return replace(cell, measured="none")
 
 
-def _with_unchecked_writes(cell: Cell, by_path: dict[str, int]) -> Cell:
+def _with_unchecked_writes(cell: Cell, counts_by_client: dict[str, int]) -> Cell:
     """Count the writes that were not looked for beside the cell's figure, which says nothing about them."""
-    count = sum(by_path.values())
-    beside = f"; {count:,} not checked"
-    figure, figures = cell.figure and cell.figure + beside, cell.figures | {"not_looked_for": count}
-    cell = replace(cell, measured=cell.measured + beside, figure=figure, figures=figures)
-    return cell.with_remarks(f"we could not check whether the writes of {join_names(sorted(by_path))} survived")
+    count = sum(counts_by_client.values())
+    suffix = f"; {count:,} not checked"
+    cell = replace(
+        cell,
+        measured=cell.measured + suffix,
+        figure=cell.figure + suffix if cell.figure else "",
+        figures=cell.figures | {"not_looked_for": count},
+    )
+    return cell.with_remarks(
+        f"we could not check whether the writes of {join_names(sorted(counts_by_client))} survived"
+    )
 
 
 def _data_details(data: DataImpact) -> Iterator[str]:
+    """Break the losses down by kind of write, and by the route that the writes took if any bypassed the service."""
     if data.kinds:
         yield from (f"{name}: {_lost_share(data.kinds.get(kind))}" for kind, name in _KINDS_OF_WRITES.items())
     if data.ways.keys() - {THROUGH_SERVICE}:
@@ -86,7 +99,10 @@ def _data_details(data: DataImpact) -> Iterator[str]:
 
 
 def _lost_share(tally: WriteTally | None) -> str:
-    if tally is None or tally.lost is None:
-        return "not read" if tally else "not tested"
+    """Return `3 of 400` for the writes of one kind."""
+    if tally is None:
+        return "not tested"
+    if tally.lost is None:
+        return "not read"
     waited = "" if tally.waited_ms is None else f", which waited for up to {tally.waited_ms / 1000:.1f} s"
     return f"{tally.lost:,} of {tally.acknowledged:,}{waited}"

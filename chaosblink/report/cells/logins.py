@@ -1,6 +1,8 @@
 """Words the cell "Time without logins" in the table of faults, from the figures in a `LoginImpact`.
 
-Two clients log in: our prober at a fixed interval (`probed`), and Locust as the `background` load.
+Two clients log in: our prober at a fixed interval (`probed`), and Locust as the `background` load. Their `promise` is
+an assertion about the experiment. It either limits the `time` without logins, or (NO_FAILED_LOGINS_CHECKER) lets only
+those logins fail that were in flight when the fault hit.
 """
 
 from __future__ import annotations
@@ -22,24 +24,25 @@ from chaosblink.report.cells.outage_time import (
 
 def logins_cell(logins: LoginImpact) -> Cell:
     """Word how many logins failed in all rounds, and the worst round's time without logins."""
-    time, limit = logins.time, describe_limit(logins.time, "logins")
-    early = logins.probed.in_flight if time.checker == NO_FAILED_LOGINS_CHECKER else 0
-    aftermath = [*logins.worse, *([BACK_ONLY_AFTER_UNDO] if logins.needed_undo else [])]
+    time = logins.time
+    limit = describe_limit(time, clients="logins")
+    details = []
+    if time.checker == NO_FAILED_LOGINS_CHECKER and logins.probed.in_flight:
+        details.append(f"{logins.probed.in_flight:,} of the failed logins began before the fault")
+    details += notes_on_older_rule(time)
+
+    remarks = [*_remarks_on_failures(logins), *limit.remarks]
+    remarks += [f"logins {how}" for how in logins.worse]  # in which ways they stayed worse after the fault
+    if logins.needed_undo:
+        remarks.append(f"logins {BACK_ONLY_AFTER_UNDO}")
+    remarks += _remarks_on_lockouts(logins)
     return Cell(
         measured=_failed_share(logins),
-        promised=describe_promised_time(time, "no new login fails"),
+        promised=describe_promised_time(time, if_no_failure="no new login fails"),
         verdict=logins.verdict,
         figures=_login_numbers(logins),
-        details=[
-            *([f"{early:,} of the failed logins began before the fault"] if early else []),
-            *notes_on_older_rule(time),
-        ],
-        remarks=[
-            *_remarks_on_failures(logins),
-            *limit.remarks,
-            *(f"logins {how}" for how in aftermath),
-            *_remarks_on_lockouts(logins),
-        ],
+        details=details,
+        remarks=remarks,
         figure=format_outage_ms(time.ms, time.ended),
         limit=limit.text,
         is_measured=time.ms is not None,
@@ -52,33 +55,43 @@ def _failed_share(logins: LoginImpact) -> str:
     probed, load = logins.probed, logins.background
     if load.failed and load.failed / load.tried > probed.failed / (probed.tried or 1):
         return f"{load.failed:,} of {load.tried:,} Locust requests"
-    return f"{probed.failed:,} of {probed.tried:,}" if probed.failed else "none" if probed.tried else NOT_MEASURED
+    if probed.failed:
+        return f"{probed.failed:,} of {probed.tried:,}"
+    return "none" if probed.tried else NOT_MEASURED
 
 
 def _login_numbers(logins: LoginImpact) -> CellNumbers:
+    """Return the cell's numbers for summary.json, without those that were not measured or promised."""
     probed, load, time = logins.probed, logins.background, logins.time
     numbers: CellNumbers = {"tried": probed.tried, "failed": probed.failed, "under_way": probed.in_flight}
-    numbers |= {"locust_tried": load.tried, "locust_failed": load.failed} if load.tried else {}
-    numbers |= {} if time.ms is None else {"down": time.ms}
-    numbers |= {} if logins.never_back is None else {"never_back": logins.never_back, "slowest": logins.slowest_ms}
+    if load.tried:
+        numbers |= {"locust_tried": load.tried, "locust_failed": load.failed}
+    if time.ms is not None:
+        numbers["down"] = time.ms
+    if logins.never_back is not None:
+        numbers |= {"never_back": logins.never_back, "slowest": logins.slowest_ms}
     if logins.promise and time.checker != NO_FAILED_LOGINS_CHECKER:
         numbers |= {"worst": logins.promise.worst, "promised": time.bound, "judged": time.judged_ms}
     return numbers
 
 
 def _remarks_on_failures(logins: LoginImpact) -> Iterator[str]:
-    clients, promise = {"logins": logins.probed, "requests of the background load": logins.background}, logins.promise
+    """Yield how many requests of each client failed or, after an outage, that none did."""
+    clients = {"logins": logins.probed, "requests of the background load": logins.background}
     if shares := [f"{each.failed:,} of {each.tried:,} {what}" for what, each in clients.items() if each.failed]:
-        in_flight = (
+        promise = logins.promise
+        all_were_in_flight = (
             promise and promise.checker == NO_FAILED_LOGINS_CHECKER and promise.verdict == PASS and not promise.worst
         )
-        yield f"{' and '.join(shares)} failed{' in flight, as the fault hit' if in_flight else ''}"
+        yield f"{' and '.join(shares)} failed{' in flight, as the fault hit' if all_were_in_flight else ''}"
     elif logins.time.ms:
         yield "logins had to wait, but none failed"
 
 
 def _remarks_on_lockouts(logins: LoginImpact) -> Iterator[str]:
+    """Yield how many of Locust's simulated people never managed to log in."""
     during = " while logins were down" if logins.excused else ""
     for count, when in ((logins.locked_out, during), (logins.locked_out_before, " before the fault")):
         if count:
-            yield f"{'1 person' if count == 1 else f'{count:,} people'} never got in{when}"
+            people = "1 person" if count == 1 else f"{count:,} people"
+            yield f"{people} never got in{when}"

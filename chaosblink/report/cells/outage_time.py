@@ -36,44 +36,52 @@ def format_outage_ms(ms: float | None, ended: bool = True) -> str:
 
 
 def describe_promised_time(time: OutageTime, if_no_failure: str) -> str:
+    """Return the promised time or, if the promise is that no request fails, the text `if_no_failure`."""
     if time.bound:
         return format_duration(time.bound) + LIMIT_SUFFIXES.get(time.checker, "")
     return if_no_failure if time.allows_no_failure else NOTHING_PROMISED
 
 
 def describe_limit(time: OutageTime, clients: str) -> LimitText:
-    if time.bound:
-        if remark := explain_surprising_verdict(time, time.bound, clients):
-            return LimitText(remarks=(remark,))
-        is_about_whole = time.checker not in LIMIT_SUFFIXES or (
-            time.checker == EACH_OUTAGE_CHECKER and time.limited_ms == time.ms
-        )
-        if is_about_whole or time.limited_ms is None:
-            return LimitText(format_duration(time.bound))
-        part = (
-            f"{clients} down{LIMIT_SUFFIXES[time.checker]}: "
-            f"{format_duration(time.limited_ms)} (limit {format_duration(time.bound)})"
-        )
-        return LimitText(remarks=(part,))
-    if not time.ms:
-        return LimitText()
-    if time.allows_no_failure:
-        return LimitText("0 s" if time.verdict in (FAIL, NOT_TIMED) else "")
-    return LimitText(NO_LIMIT)
+    """Return the limit that stands beside the outage of these `clients`, such as `writes`.
+
+    If a reader could not compare the two, the limit moves into a remark.
+    """
+    if not time.bound:
+        if not time.ms:
+            return LimitText()
+        if time.allows_no_failure:  # requests may wait, so only a failed one is shown as exceeding 0 s
+            return LimitText("0 s" if time.verdict in (FAIL, NOT_TIMED) else "")
+        return LimitText(NO_LIMIT)
+    if remark := explain_surprising_verdict(time, time.bound, clients):
+        return LimitText(remarks=(remark,))
+    limit = format_duration(time.bound)
+    is_one_interruption = time.checker == EACH_OUTAGE_CHECKER and time.limited_ms == time.ms
+    limits_whole_outage = time.checker not in LIMIT_SUFFIXES or is_one_interruption
+    if limits_whole_outage or time.limited_ms is None:
+        return LimitText(limit)
+    remark = f"{clients} down{LIMIT_SUFFIXES[time.checker]}: {format_duration(time.limited_ms)} (limit {limit})"
+    return LimitText(remarks=(remark,))
 
 
 def explain_surprising_verdict(time: OutageTime, bound: float, clients: str) -> str:
     """Explain a verdict that the outage and its limit alone would not give; empty for any other."""
-    limited_ms, judged_ms = time.limited_ms or 0, time.judged_ms or 0
-    took, limit = format_duration(judged_ms) + LIMIT_SUFFIXES.get(time.checker, ""), f"(limit {format_duration(bound)})"
-    if limited_ms <= bound < judged_ms or (time.checker == AFTER_HEAL_CHECKER and 0 < (time.ms or 0) < judged_ms):
+    limited_ms = time.limited_ms or 0
+    judged_ms = time.judged_ms or 0
+    took = format_duration(judged_ms) + LIMIT_SUFFIXES.get(time.checker, "")
+    limit = f"(limit {format_duration(bound)})"
+    # Single failures may go on after the outage has ended, and the verdict counts those too.
+    failed_despite_short_outage = limited_ms <= bound < judged_ms
+    recovery_outlasted_outage = time.checker == AFTER_HEAL_CHECKER and 0 < (time.ms or 0) < judged_ms
+    if failed_despite_short_outage or recovery_outlasted_outage:
         return f"{clients} needed {took} to recover for good {limit}"
-    if time.by_older_rule and judged_ms <= bound < limited_ms:
+    passed_despite_long_outage = judged_ms <= bound < limited_ms
+    if time.by_older_rule and passed_despite_long_outage:
         return f"judged as {took} {limit}, because the BlinkChaos of this run ignored {clients} that only had to wait"
     return ""
 
 
 def notes_on_older_rule(time: OutageTime) -> Iterator[str]:
-    """Explain why a stored run's promise has another figure than the cell."""
+    """Yield a note if an earlier release judged the run, and its figure differs from the cell's by 0.1 s or more."""
     if time.by_older_rule and time.judged_ms is not None and abs(time.judged_ms - (time.limited_ms or 0)) >= 100:
         yield f"{format_duration(time.judged_ms)} by the older rule that judged this run, which counts only failures"

@@ -32,13 +32,17 @@ from chaosblink.report.wording import counted, in_rounds
 
 def writes_cell(writes: WriteImpact) -> Cell:
     """Word the worst round's time without writes, and what else went wrong with writes."""
-    time, limit = writes.time, describe_limit(writes.time, "writes")
+    time = writes.time
+    limit = describe_limit(time, clients="writes")
     figure = format_outage_ms(time.ms, time.ended)
     is_worst_of_several = time.ms and time.ended and len(writes.downtime.rounds) > 1
-    only_other_stores = writes.no_failures and not (time.checker or time.allows_no_failure)
+    if writes.no_failures and not (time.checker or time.allows_no_failure):  # nothing is promised for this store
+        promised = "other stores keep writing"
+    else:
+        promised = describe_promised_time(time, if_no_failure="no write fails")
     return Cell(
         measured=f"up to {figure}" if is_worst_of_several else figure,
-        promised="other stores keep writing" if only_other_stores else describe_promised_time(time, "no write fails"),
+        promised=promised,
         verdict=writes.verdict,
         figures=_write_numbers(writes),
         details=[*_write_details(writes), *notes_on_older_rule(time)],
@@ -51,40 +55,49 @@ def writes_cell(writes: WriteImpact) -> Cell:
 
 
 def _write_numbers(writes: WriteImpact) -> CellNumbers:
-    downtime, worst, times = writes.downtime, writes.downtime.worst, [each.ms for each in writes.downtime.rounds]
-    numbers: CellNumbers = {"median": median(times) if times else None, "worst": worst.ms if worst else None}
-    numbers |= {"promised": downtime.bound, "judged": downtime.judged_ms} if downtime.checker else {}
-    return numbers | ({"failed": writes.no_failures.worst} if writes.no_failures else {})
+    """Return the cell's numbers for summary.json, without those of a promise that was not made."""
+    downtime = writes.downtime
+    numbers: CellNumbers = {
+        "median": median(each.ms for each in downtime.rounds) if downtime.rounds else None,
+        "worst": downtime.worst.ms if downtime.worst else None,
+    }
+    if downtime.checker:
+        numbers |= {"promised": downtime.bound, "judged": downtime.judged_ms}
+    if writes.no_failures:
+        numbers["failed"] = writes.no_failures.worst
+    return numbers
 
 
 def _remarks_on_outage(writes: WriteImpact) -> Iterator[str]:
     downtime = writes.downtime
     if writes.no_failures and writes.failed:
-        where = " to other stores" if downtime.checker or writes.no_failures.checker == "bystanders" else ""
+        # If this store may be down for a time, the promise that no write fails can only be about the others.
+        is_about_other_stores = downtime.checker or writes.no_failures.checker == "bystanders"
+        where = " to other stores" if is_about_other_stores else ""
         yield f"{counted(writes.failed, 'write')}{where} failed"
     if downtime.only_logins_late:
         yield "writes were back in time, but their promise also covers logins"
 
 
 def _remarks_on_writers(writes: WriteImpact) -> Iterator[str]:
-    yield from (f"writes {how}" for how in writes.worse)
-    if writes.prober_needed_undo or writes.library_needed_undo:
-        yield f"{'service' if writes.prober_needed_undo else 'a client library'} {BACK_ONLY_AFTER_UNDO}"
+    """Yield which clients recovered badly: our own prober, or a client library with its default settings."""
+    yield from (f"writes {how}" for how in writes.worse)  # in which ways they stayed worse after the fault
+    if writes.prober_needed_undo:
+        yield f"service {BACK_ONLY_AFTER_UNDO}"
+    elif writes.library_needed_undo:
+        yield f"a client library {BACK_ONLY_AFTER_UNDO}"
     elif writes.needs_victims:
         yield "writes need the servers that were hit"
     if late := writes.late_library:
-        yield (
-            f"a client library needed {format_duration(late.worst)}"
-            if late.worst
-            else "a client library did not recover"
-        )
-    if library := writes.unlimited_library:
-        yield (
-            f"the client library {client_kind_of(library.path)} was down for {format_duration(library.ms)} ({NO_LIMIT})"
-        )
+        what = f"needed {format_duration(late.worst)}" if late.worst else "did not recover"
+        yield f"a client library {what}"
+    if outage := writes.unlimited_library:  # of a library about which nothing is promised
+        library = client_kind_of(outage.path)
+        yield f"the client library {library} was down for {format_duration(outage.ms)} ({NO_LIMIT})"
 
 
 def _write_details(writes: WriteImpact) -> Iterator[str]:
+    """Yield more about the rounds, and any longer outage that the cell's figure leaves out."""
     if worst := writes.downtime.worst:
         yield from _about_other_rounds(writes.downtime, worst)
         yield from _about_worst_round(writes.downtime, worst)
@@ -98,16 +111,16 @@ def _about_other_rounds(downtime: Downtime[RoundT], worst: RoundDowntime[RoundT]
     """Yield how often writes never returned, or else the median. A median of restarts and failovers means nothing."""
     rounds = downtime.rounds
     are_alike = len({each.round.only_restarted for each in rounds}) == 1
-    middle = format_duration(median(each.ms for each in rounds))
+    median_text = format_duration(median(each.ms for each in rounds))
     if never_back := sum(each.outage.down_at_end for each in rounds):
         yield f"down until the end {in_rounds(never_back, len(rounds))}"
-    elif are_alike and middle != format_duration(worst.ms):
-        yield f"median {middle}"
+    elif are_alike and median_text != format_duration(worst.ms):
+        yield f"median {median_text}"
 
 
 def _about_worst_round(downtime: Downtime[RoundT], worst: RoundDowntime[RoundT]) -> Iterator[str]:
     """Yield the shape of its outage, unless that was one interruption from the fault on."""
-    spans = worst.outage.spans
+    spans = worst.outage.spans  # the start and end of each interruption, in ms after the fault
     start_ms, end_ms = spans[0] if spans else (0, 0)
     if downtime.checker == EACH_OUTAGE_CHECKER and len(spans) > 1:
         yield f"{len(spans)} interruptions of up to {format_duration(worst.outage.longest_ms)}"

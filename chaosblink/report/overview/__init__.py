@@ -1,1 +1,1 @@
-"""The parts of `summary.Summary`, the one view of a run that every output renders."""
+"""The first page of the report: the `Summary` that every output renders, its parts, and what is shown of them."""

@@ -1,6 +1,8 @@
-"""Works out what a run did not try: a grid of components and kinds of fault, and the tests that it skipped.
+"""Works out what a run did not try, for the report: a grid of components and kinds of fault, and the skipped tests.
 
-The grid rests on the faults that took effect in the rounds, so it also covers a user's own experiments.
+A component is a product under test, such as PostgreSQL. The grid rests on the faults that took effect in the rounds
+(the repetitions of each experiment), so it also covers a user's own experiments. Each such fault has left an event,
+which has its name, the selector of its targets, and traits such as whether it was sudden.
 """
 
 from __future__ import annotations
@@ -17,12 +19,19 @@ from chaosblink.recording.run_facts import is_cluster
 from chaosblink.recording.traits import traits_in_event
 from chaosblink.recording.verdicts import NOT_RUN, Verdict, worst_judgement
 from chaosblink.report import conditions
-from chaosblink.report.wording import component_class, counted, disabled_protection, prose_list
+from chaosblink.report.wording import (
+    component_class,
+    component_of_store,
+    component_title,
+    counted,
+    disabled_protection,
+    prose_list,
+)
 
 CRASH, HAND_OVER, RESTART, FREEZE, PARTITION = "crash", "hand-over", "restart", "freeze", "partition"
 SLOW_NETWORK, DISK, OTHER = "slow network", "disk fault", "other"
-_KINDS = (CRASH, HAND_OVER, RESTART, FREEZE, PARTITION, SLOW_NETWORK, DISK, OTHER)
-_BY_NAME = {
+_FAULT_KINDS = (CRASH, HAND_OVER, RESTART, FREEZE, PARTITION, SLOW_NETWORK, DISK, OTHER)
+_KIND_BY_NAME_PATTERN = {
     "isolate": PARTITION,
     "pause": FREEZE,
     "disk": DISK,
@@ -30,13 +39,16 @@ _BY_NAME = {
     "stop|delete|drain|restart": RESTART,
 }
 """The kind of a fault by a pattern of its name, where its recorded traits do not tell."""
-_ONLY_PREPARES = "lag"
+_PREPARATORY_FAULT = "lag"
 """This fault holds a replica back for the crash that follows, and is no trial of its own."""
-_NAMED = 7
+_MAX_NAMED_COMPONENTS = 7
 """The most components without a fault that are named."""
 _NODE = "node"
-_IDENTITY = "identity"
-_TITLES = {_NODE: "a whole node", _IDENTITY: "identity server"}
+
+_ROW_TITLES = {_NODE: "a whole node", "identity": "identity server"}
+
+_Grid = dict[str, dict[str, str]]
+"""A verdict by component, and then by kind of fault."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,27 +57,34 @@ class Coverage:
 
     kinds: list[str] = field(default_factory=list)
     """The grid's columns."""
-    grid: dict[str, dict[str, str]] = field(default_factory=dict)
+    grid: _Grid = field(default_factory=dict)
     """The worst verdict by component and kind. It is `not run` if not tried, and absent if the kind does not apply."""
     never_hit: list[str] = field(default_factory=list)
     """The components without a row."""
     switched_off: dict[str, int] = field(default_factory=dict)
     """The number of skipped tests, by the setting that would turn their protection on."""
     for_other_platforms: int = 0
+    """The number of tests that were skipped because this platform lacks their components."""
     is_maintenance: bool = False
+    """Whether the run watched the user's own command in place of faults. It then has no grid."""
 
-    def gaps(self) -> str:
+    def describe_gaps(self) -> str:
         """Return the grid's empty cells as a sentence: first the kinds that were never tried, then single cells."""
-        cells = {kind: {part: row[kind] for part, row in self.grid.items() if kind in row} for kind in self.kinds}
-        untried = {kind: [part for part, word in column.items() if word == NOT_RUN] for kind, column in cells.items()}
-        never = [kind for kind, parts in untried.items() if parts and len(parts) == len(cells[kind])]
-        gaps = [f"any {prose_list(never, 'or')}"] if never else []
-        gaps += [
-            f"{kind} of {prose_list(parts, 'or')}" for kind, parts in untried.items() if parts and kind not in never
-        ]
+        never_tried = []
+        partly_tried = []
+        for kind in self.kinds:
+            column = {component: row[kind] for component, row in self.grid.items() if kind in row}
+            untried = [component for component, verdict in column.items() if verdict == NOT_RUN]
+            if not untried:
+                continue
+            if len(untried) == len(column):
+                never_tried.append(kind)
+            else:
+                partly_tried.append(f"{kind} of {prose_list(untried, 'or')}")
+        gaps = [f"any {prose_list(never_tried, 'or')}", *partly_tried] if never_tried else partly_tried
         return f"Not tried: {'; '.join(gaps)}." if gaps else ""
 
-    def not_applicable(self) -> str:
+    def describe_inapplicable_tests(self) -> str:
         """Count the tests that are for other platforms."""
         count = self.for_other_platforms
         return f"This platform lacks the parts for {counted(count, 'test')}." if count else ""
@@ -74,7 +93,7 @@ class Coverage:
         """Yield what the grid does not show."""
         if self.is_maintenance:
             yield "No fault was injected: the run only watched your maintenance."
-        if len(self.never_hit) > _NAMED:
+        if len(self.never_hit) > _MAX_NAMED_COMPONENTS:
             yield f"No fault was aimed at the other {len(self.never_hit)} components."
         elif self.never_hit:
             yield f"No fault was aimed at {prose_list(self.never_hit, 'or')}."
@@ -85,62 +104,89 @@ class Coverage:
 def coverage_of(
     run: Run, rounds: Iterable[tuple[Round, str]], verdicts: Sequence[Verdict], is_maintenance: bool
 ) -> Coverage:
-    """Return the coverage of a run, given each round with the verdict on its experiment."""
-    off = Counter(setting for each in verdicts if (setting := disabled_protection(each)))
-    elsewhere = sum(each.is_for_other_platforms for each in verdicts) - off.total()
+    """Return the coverage of a run. `rounds` pairs each round with the verdict on its experiment."""
+    switched_off = Counter(setting for verdict in verdicts if (setting := disabled_protection(verdict)))
+    # A test whose protection is off counts as one for other platforms too, but is reported separately.
+    for_other_platforms = sum(verdict.is_for_other_platforms for verdict in verdicts) - switched_off.total()
     if is_maintenance:
-        return Coverage(switched_off=dict(off), for_other_platforms=elsewhere, is_maintenance=True)
-    tried = _tried(rounds)
-    if tried and run.target == "kubernetes":  # a platform file's pods give no access to their nodes
+        return Coverage(switched_off=dict(switched_off), for_other_platforms=for_other_platforms, is_maintenance=True)
+
+    tried = _worst_verdicts(rounds)
+    # Only this target could have hit a node. The pods in a user's platform file give no access to theirs.
+    if tried and run.target == "kubernetes":
         tried.setdefault(_NODE, {})
-    hidden = {OTHER} if is_cluster(run.target) else {OTHER, RESTART}
-    kinds = [kind for kind in _KINDS if kind not in hidden or any(kind in row for row in tried.values())]
-    grid = {
-        _title(part): {kind: row.get(kind, NOT_RUN) for kind in kinds if kind in row or _applies(kind, part)}
-        for part, row in sorted(tried.items(), key=lambda each: (each[0] == _NODE, each[0]))
-    }
-    never_hit = [
-        _title(part) for part in conditions.deployed_versions(run) if tried and part not in (*tried, "kubernetes")
-    ]
-    return Coverage(kinds if grid else [], grid, never_hit, dict(off), elsewhere)
+    kinds = _columns(tried, on_kubernetes=is_cluster(run.target))
+    grid: _Grid = {}
+    for component in sorted(tried, key=lambda name: (name == _NODE, name)):  # the node's row comes last
+        row = tried[component]
+        applicable = [kind for kind in kinds if kind in row or _kind_applies(kind, component)]
+        grid[_row_title(component)] = {kind: row.get(kind, NOT_RUN) for kind in applicable}
+    never_hit = [name for name in conditions.deployed_versions(run) if name not in (*tried, "kubernetes")]
+    return Coverage(
+        kinds=kinds if tried else [],
+        grid=grid,
+        never_hit=[_row_title(name) for name in never_hit] if tried else [],
+        switched_off=dict(switched_off),
+        for_other_platforms=for_other_platforms,
+    )
 
 
-def _tried(rounds: Iterable[tuple[Round, str]]) -> dict[str, dict[str, str]]:
-    """Return the worst verdict by component and kind of fault. A store that no fault hit has an empty row."""
-    tried: dict[str, dict[str, str]] = {}
+def _columns(tried: _Grid, *, on_kubernetes: bool) -> list[str]:
+    """Return the kinds of fault that the grid shows."""
+    only_if_tried = {OTHER} if on_kubernetes else {OTHER, RESTART}
+    tried_kinds = {kind for row in tried.values() for kind in row}
+    return [kind for kind in _FAULT_KINDS if kind in tried_kinds or kind not in only_if_tried]
+
+
+def _worst_verdicts(rounds: Iterable[tuple[Round, str]]) -> _Grid:
+    """Return the worst verdict on what was tried. A database that no fault hit has an empty row."""
+    tried: _Grid = {}
     for recorded, verdict in rounds:
         for store in recorded.stores("all"):
-            tried.setdefault(store.partition("-")[0], {})
-        for bitten in recorded.fault_events("bitten"):
-            if bitten.data.get("fault") != _ONLY_PREPARES:
-                row, kind = tried.setdefault(_component(bitten, recorded), {}), _kind(bitten)
-                row[kind] = worst_judgement(verdict, row.get(kind, NOT_RUN))
+            tried.setdefault(component_of_store(store), {})
+        for fault in recorded.fault_events("bitten"):  # those that took effect
+            if fault.data.get("fault") == _PREPARATORY_FAULT:
+                continue
+            row = tried.setdefault(_component_hit(fault, recorded), {})
+            kind = _fault_kind(fault)
+            row[kind] = worst_judgement(verdict, row.get(kind, NOT_RUN))
     return {component: row for component, row in tried.items() if component}
 
 
-def _component(bitten: Event, recorded: Round) -> str:
-    """Return what a fault hit. Its selector reads `component/role`, or names an instance."""
-    if traits_in_event(bitten).removes == _NODE:
+def _component_hit(fault: Event, recorded: Round) -> str:
+    """Return the component that a fault hit, or _NODE."""
+    if traits_in_event(fault).removes == _NODE:
         return _NODE
-    selected = re.match(r"(\w+)/", str(bitten.data.get("selector")))
+    # A selector reads `component/role`. If it names a single server instead, the round knows the component.
+    selected = re.match(r"(\w+)/", str(fault.data.get("selector")))
     return selected[1] if selected else recorded.component
 
 
-def _kind(bitten: Event) -> str:
-    traits, fault = traits_in_event(bitten), str(bitten.data.get("fault"))
+def _fault_kind(fault: Event) -> str:
+    """Return the column of the grid to which a fault belongs."""
+    traits = traits_in_event(fault)
     if traits.planned:
         return HAND_OVER
-    by_name = (kind for pattern, kind in _BY_NAME.items() if re.search(pattern, fault))
-    return next(by_name, FREEZE if traits.freezes else CRASH if traits.sudden and not traits.hangs else OTHER)
+    for pattern, kind in _KIND_BY_NAME_PATTERN.items():
+        if re.search(pattern, str(fault.data.get("fault"))):
+            return kind
+    if traits.freezes:
+        return FREEZE
+    return CRASH if traits.sudden and not traits.hangs else OTHER
 
 
-def _applies(kind: str, component: str) -> bool:
+def _kind_applies(kind: str, component: str) -> bool:
+    """Return whether a kind of fault makes sense for a component, so that leaving it out is a gap."""
     if component == _NODE:
         return kind in (CRASH, FREEZE, PARTITION)
-    server = component_class(component)
-    is_store = bool(server.leading or server.all_write)
-    return {OTHER: False, HAND_OVER: bool(server.leading), DISK: is_store}.get(kind, True)
+    server_class = component_class(component)
+    has_leader = bool(server_class.leading)
+    if kind == HAND_OVER:
+        return has_leader
+    if kind == DISK:  # only for a component that stores data
+        return has_leader or bool(server_class.all_write)
+    return kind != OTHER
 
 
-def _title(component: str) -> str:
-    return _TITLES.get(component) or component_class(component).title or component
+def _row_title(component: str) -> str:
+    return _ROW_TITLES.get(component) or component_title(component)

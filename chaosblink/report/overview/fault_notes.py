@@ -1,7 +1,7 @@
 """Words the notes that only some faults get in the report, such as those on two leaders or on a simulated full disk.
 
-`rounds` are always the repetitions of one experiment in which the fault took effect. Each function returns nothing if
-its note does not apply to them.
+`rounds` are always the repetitions of one experiment in which the fault took effect. Each has its raw recording
+(`recorded`), and what became of the leader (`failover`). A function returns nothing if its note does not apply.
 """
 
 from __future__ import annotations
@@ -18,94 +18,109 @@ from chaosblink.recording.verdicts import FAIL, UNKNOWN, Verdict
 from chaosblink.report.diagnosis import clues
 from chaosblink.report.diagnosis.likely_settings import deciding_rounds
 from chaosblink.report.rounds.figures import RoundFigures
-from chaosblink.report.wording import component_class, in_rounds
+from chaosblink.report.wording import component_class, component_title, in_rounds
 
 
-def quote_logs_of_missing_server(promised: list[Verdict], rounds: Sequence[RoundFigures]) -> list[str]:
-    """Quote the logs of the first round whose servers were not all back in time."""
-    late = [each for each in promised if each.checker == "redundancy" and each.verdict in (FAIL, UNKNOWN)]
-    return clues.describe_missing_server(deciding_rounds(late[0], rounds)[0].recorded) if late and rounds else []
+def quote_logs_of_missing_server(verdicts: list[Verdict], rounds: Sequence[RoundFigures]) -> list[str]:
+    """Quote the logs of the first round whose servers were not all back in time, according to these verdicts."""
+    not_back = [each for each in verdicts if each.checker == "redundancy" and each.verdict in (FAIL, UNKNOWN)]
+    if not not_back or not rounds:
+        return []
+    first_round = deciding_rounds(not_back[0], rounds)[0]
+    return clues.describe_missing_server(first_round.recorded)
 
 
-def describe_two_leaders(rounds: Sequence[RoundFigures], what: str, only_claimed: bool) -> str:
-    """Say in how many rounds two servers led at once, and describe the longest such time."""
-    by_round = [[each for each in one.overlaps if each.only_claimed == only_claimed] for one in rounds]
-    longest = max((each for of_round in by_round for each in of_round), key=lambda each: each.ms, default=None)
-    if longest is None:
+def describe_two_leaders(rounds: Sequence[RoundFigures], opening: str, only_claimed: bool) -> str:
+    """Say, after `opening`, in how many rounds two servers led at once, and describe the longest such overlap.
+
+    `only_claimed` selects the harmless overlaps, in which the old leader only said that it leads, or else the others.
+    """
+    by_round = [[each for each in figures.overlaps if each.only_claimed == only_claimed] for figures in rounds]
+    overlaps = [overlap for of_round in by_round for overlap in of_round]
+    if not overlaps:
         return ""
-    which = ". The longest time:" if sum(map(len, by_round)) > 1 else ":"
-    return f"{what} {in_rounds(sum(map(bool, by_round)), len(rounds))}{which} {longest}."
+    how_often = in_rounds(sum(map(bool, by_round)), len(rounds))
+    longest = max(overlaps, key=lambda overlap: overlap.ms)
+    if len(overlaps) == 1:
+        return f"{opening} {how_often}: {longest}."
+    return f"{opening} {how_often}. The longest time: {longest}."
 
 
 def describe_restarts(rounds: Sequence[RoundFigures], downtime: Downtime[RoundFigures]) -> str:
     """Say in how many rounds the leader only restarted and, if others failed over, how long each kind took."""
-    restarted = sum(one.only_restarted for one in rounds)
-    if not restarted:
+    restarts = sum(figures.only_restarted for figures in rounds)
+    if not restarts:
         return ""
-    sentence = f"Nothing failed over {in_rounds(restarted, len(rounds))}: the leader only restarted."
-    times = [
-        [each.ms for each in downtime.rounds if each.round.only_restarted is restarted_only]
-        for restarted_only in (True, False)
-    ]
-    if not all(times):
+    sentence = f"Nothing failed over {in_rounds(restarts, len(rounds))}: the leader only restarted."
+    restarts_ms = [outage.ms for outage in downtime.rounds if outage.round.only_restarted]
+    others_ms = [outage.ms for outage in downtime.rounds if not outage.round.only_restarted]
+    if not restarts_ms or not others_ms:
         return sentence
     return (
-        f"{sentence} A restart took up to {format_duration(max(times[0]))}, "
-        f"the other rounds up to {format_duration(max(times[1]))}."
+        f"{sentence} A restart took up to {format_duration(max(restarts_ms))}, "
+        f"the other rounds up to {format_duration(max(others_ms))}."
     )
 
 
-def warn_of_untried_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collection[str]) -> Iterator[str]:
-    """Yield a warning if an asynchronous store lost its leader but no write, unless the run also tried lag."""
-    if not rounds or any(store.lost for one in rounds for store in one.stores):
+def warn_of_untried_lag(
+    settings: Any, rounds: Sequence[RoundFigures], experiments_run: Collection[str]
+) -> Iterator[str]:
+    """Yield a warning if an asynchronous store lost its leader but no write, unless the run also tried lag.
+
+    Its replicas may only have happened to keep up. `settings` are those of the servers, by component.
+    """
+    if not rounds or any(store.lost for figures in rounds for store in figures.stores):
         return
-    recorded, failover = rounds[0].recorded, rounds[0].failover
-    own = settings.get(recorded.led_component) if isinstance(settings, dict) else None
-    plain = [one.kinds_of_writes["plain"] for one in rounds if "plain" in one.kinds_of_writes]
-    is_asynchronous = isinstance(own, dict) and own.get("replication") == "asynchronous"
-    if not ((plain and all(each.lost == 0 for each in plain)) or (is_asynchronous and not rounds[0].only_confirmed)):
+    if not _acknowledged_without_replica(settings, rounds):
         return
-    server = component_class(recorded.led_component)
-    warning = (
-        f"Not tried: a crash of {server.title or recorded.led_component} with lagging replicas, which can lose writes"
-    )
-    name = f"{recorded.led_component}-{server.leading}-lag-kill"
-    if MANAGED_ENDPOINT in recorded.proof:
+    first = rounds[0]
+    component = first.recorded.led_component
+    warning = f"Not tried: a crash of {component_title(component)} with lagging replicas, which can lose writes"
+    lag_experiment = f"{component}-{component_class(component).leading}-lag-kill"  # such as redis-master-lag-kill
+    leader_crashed = first.failover.leader_was_hit and first.failover.sudden and not _is_brief_freeze(first)
+    if MANAGED_ENDPOINT in first.recorded.proof:  # a managed service, whose servers we cannot reach
         yield f"{warning}. That cannot be tried through an endpoint."
-    elif failover.leader_was_hit and failover.sudden and name not in experiments and not _is_brief_freeze(rounds[0]):
-        yield f"{warning} (`{name}`)."
+    elif leader_crashed and lag_experiment not in experiments_run:
+        yield f"{warning} (`{lag_experiment}`)."
+
+
+def _acknowledged_without_replica(settings: Any, rounds: Sequence[RoundFigures]) -> bool:
+    """Return whether the rounds made writes that waited for no replica."""
+    # Some stores let each write choose: a `plain` one does not wait for a replica, and a confirmed one does.
+    plain_writes = [figures.kinds_of_writes["plain"] for figures in rounds if "plain" in figures.kinds_of_writes]
+    if plain_writes and all(tally.lost == 0 for tally in plain_writes):
+        return True
+    store_settings = settings.get(rounds[0].recorded.led_component) if isinstance(settings, dict) else None
+    is_asynchronous = isinstance(store_settings, dict) and store_settings.get("replication") == "asynchronous"
+    return is_asynchronous and not rounds[0].only_confirmed
 
 
 def describe_brief_freeze(rounds: Sequence[RoundFigures]) -> Iterator[str]:
     """Yield how long the leader stalled, and what that says about the timeouts of its failover."""
-    stalls = [(one, ended) for one in rounds if _is_brief_freeze(one) and (ended := one.recorded.reverted_at)]
-    if not stalls:
+    frozen = [figures.recorded for figures in rounds if _is_brief_freeze(figures)]
+    stalls_ms = [ns_to_ms(recorded.reverted_at - recorded.fault_at) for recorded in frozen if recorded.reverted_at]
+    if not stalls_ms:
         return
-    longest = format_duration(max(ns_to_ms(ended - one.recorded.fault_at) for one, ended in stalls))
-    names = dict.fromkeys(
-        name for wait in rounds[0].failover.waits if wait.stage == LEADER_STAGE for name in wait.settings
-    )
-    timeout = f"timeout ({', '.join(names)})" if names else "timeout"
-    if any(one.failover.leader and not one.failover.restarted for one in rounds):
-        lesson = f", and was replaced when its {timeout} ran out."
+    waits_for_leader = [wait for wait in rounds[0].failover.waits if wait.stage == LEADER_STAGE]
+    setting_names = dict.fromkeys(name for wait in waits_for_leader for name in wait.settings)
+    timeout = f"timeout ({', '.join(setting_names)})" if setting_names else "timeout"
+    if any(figures.failover.leader and not figures.failover.restarted for figures in rounds):
+        result = f"was replaced when its {timeout} ran out"
     else:
-        lesson = f", and was not replaced: its {timeout} did not run out."
-    yield f"The leader stood still for up to {longest}{lesson}"
+        result = f"was not replaced: its {timeout} did not run out"
+    yield f"The leader stood still for up to {format_duration(max(stalls_ms))}, and {result}."
 
 
 def describe_disk_fault(rounds: Sequence[RoundFigures]) -> Iterator[str]:
-    """Yield what an undo did to a server, and how a real full disk differs from ours."""
-    notes = [
-        note
-        for one in rounds
-        for event in one.recorded.fault_events("reverted")
-        for note in event.data.get("notes", ())
-    ]
-    hit = [victim for one in rounds for victim in one.recorded.proof.get("victims", ()) if "differs" in victim]
-    differences = (f"The full disk was simulated. {victim['differs']}" for victim in hit)
-    yield from dict.fromkeys([*(f"{note}." for note in notes), *differences])
+    """Yield what undoing the fault did to a server, and how a real full disk differs from ours."""
+    undo_events = [event for figures in rounds for event in figures.recorded.fault_events("reverted")]
+    undo_notes = [f"{note}." for event in undo_events for note in event.data.get("notes", ())]
+    victims = [victim for figures in rounds for victim in figures.recorded.proof.get("victims", ())]
+    differences = [f"The full disk was simulated. {victim['differs']}" for victim in victims if "differs" in victim]
+    yield from dict.fromkeys(undo_notes + differences)
 
 
-def _is_brief_freeze(one: RoundFigures) -> bool:
+def _is_brief_freeze(figures: RoundFigures) -> bool:
     """Return whether the round froze the leader only briefly, which should cause no failover."""
-    return one.recorded.experiment.endswith("-blip") and one.failover.traits.freezes and one.failover.leader_was_hit
+    failover = figures.failover
+    return figures.recorded.experiment.endswith("-blip") and failover.traits.freezes and failover.leader_was_hit

@@ -1,11 +1,14 @@
 """Builds one fault's row of the summary: its cells, its broken promises, and the sentences that explain them.
 
-The figures come from `judgement.impact`, and `report.cells` words them. The row is stored in summary.json.
+Each experiment injects one fault, once in each of its rounds. A promise is an assertion about the experiment, and a
+verdict is the result of a promise or of a user's test. The figures come from `judgement.impact`, and other modules word
+them. The row is stored in summary.json, so its fields keep their names.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Any
 
 from chaosblink.judgement.checkers import get_checker
 from chaosblink.judgement.impact.fault import Impact
@@ -43,10 +46,12 @@ class FaultRow:
     experiment: str
     title: str
     verdict: str
+    """The worst one of the experiment."""
     kept: int
     promises: int
-    """As in the headline, tests are not among them."""
+    """How many promises were judged, of which `kept` held. As in the headline, tests are not among them."""
     rounds: int
+    """The number of rounds in which the fault took effect."""
     writes: Cell
     logins: Cell
     data: Cell
@@ -54,7 +59,7 @@ class FaultRow:
     stages: list[str] = field(default_factory=list)
     """At which stages of the failover the rounds hit."""
     caveat: str = ""
-    """Says so if nothing failed over, because the leader only restarted."""
+    """Says so if the leader only restarted, in place of a failover. For a user's maintenance, it says what changed."""
     two_leaders: str = ""
     """The longest time with two leaders at once, as a sentence."""
     claimed: str = ""
@@ -64,7 +69,7 @@ class FaultRow:
     explanation: str = ""
     """Where the seconds of the worst round went; the names of settings are in backticks."""
     spent: list[OutageStage] = field(default_factory=list)
-    """The stages of that sentence."""
+    """The same as records, one for each stage of the outage."""
     evidence: str = ""
     """What the worst round recorded about the cause, if a promise was not kept."""
     likely_settings: list[str] = field(default_factory=list)
@@ -83,52 +88,61 @@ class FaultRow:
 def build_fault_row(
     run: Run,
     experiment: ExperimentFigures,
-    verdicts: list[Verdict],
-    promised: list[Verdict],
+    run_verdicts: list[Verdict],
+    promise_verdicts: list[Verdict],
     impact: Impact[RoundFigures],
 ) -> FaultRow:
-    """Word an experiment's impact. `verdicts` are those of the whole run, and `promised` those on its own promises."""
-    own = [verdict for verdict in verdicts if verdict.experiment == experiment.name]
-    words = [verdict.verdict for verdict in own if verdict.component != OWN_TESTS_LABEL]
-    hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
-    downtime, recorded = impact.to_explain, [one.recorded for one in experiment.rounds]
-    explanation, spent = explain_outage(downtime)
-    about_data = [each.promise for each in promised if get_checker(each.checker).is_about_loss]
-    quoted = clues.describe_unexplained_time(downtime.worst.round, spent) if downtime.worst else []
-    settings, ran = run.facts.get("settings"), {row.experiment for row in verdicts if row.verdict != NOT_RUN}
+    """Word an experiment's impact. `promise_verdicts` are those of the `run_verdicts` that are on its promises."""
+    with_tests = [verdict for verdict in run_verdicts if verdict.experiment == experiment.name]
+    results = [verdict.verdict for verdict in with_tests if verdict.component != OWN_TESTS_LABEL]
+    data_promises = [verdict.promise for verdict in promise_verdicts if get_checker(verdict.checker).is_about_loss]
+    experiments_run = {verdict.experiment for verdict in run_verdicts if verdict.verdict != NOT_RUN}
+    settings = run.facts.get("settings")  # those of the servers, by component
+
+    rounds = [figures for figures in experiment.rounds if figures.recorded.t0 is not None]  # the fault took effect
+    downtime = impact.to_explain
+    explanation, outage_stages = explain_outage(downtime)
+    log_quotes = clues.describe_unexplained_time(downtime.worst.round, outage_stages) if downtime.worst else []
+    maintenance_summary = next((figures.maintenance.summary for figures in rounds if figures.maintenance), "")
     return FaultRow(
         experiment=experiment.name,
         title=experiment.title,
-        verdict=worst_judgement(*(each.verdict for each in own)) if own else UNKNOWN,
-        kept=words.count(PASS),
-        promises=len(words) - words.count(NOT_RUN),
-        rounds=len(hit),
+        verdict=worst_judgement(*(verdict.verdict for verdict in with_tests)) if with_tests else UNKNOWN,
+        kept=results.count(PASS),
+        promises=len(results) - results.count(NOT_RUN),
+        rounds=len(rounds),
         writes=writes_cell(impact.writes),
         logins=logins_cell(impact.logins),
         data=data_cell(impact.data),
-        broken=with_single_point_first(unkept_promises(own, about_data), promised),
-        stages=staged.describe_triggers([one.triggers for one in hit]),
-        caveat=next((one.maintenance.summary for one in hit if one.maintenance), "")
-        or describe_restarts(hit, downtime),
-        two_leaders=describe_two_leaders(hit, "Two leaders at once", only_claimed=False),
-        claimed=describe_two_leaders(hit, "The old leader still claimed to lead", only_claimed=True),
-        service=served.combine_rounds([one.served for one in hit]),
+        broken=with_single_point_first(unkept_promises(with_tests, data_promises), promise_verdicts),
+        stages=staged.describe_triggers([figures.triggers for figures in rounds]),
+        caveat=maintenance_summary or describe_restarts(rounds, downtime),
+        two_leaders=describe_two_leaders(rounds, "Two leaders at once", only_claimed=False),
+        claimed=describe_two_leaders(rounds, "The old leader still claimed to lead", only_claimed=True),
+        service=served.combine_rounds([figures.served for figures in rounds]),
         explanation=explanation,
-        spent=spent,
-        evidence=worst_round_evidence(promised, hit),
-        likely_settings=[
-            *map(str, advice_on_settings(settings, promised, hit)),
-            *describe_brief_freeze(hit),
-            *describe_disk_fault(hit),
-        ],
-        applications=[
-            application_row(each, stated_load.offered_rate_text(each.path, recorded)) for each in impact.applications
-        ],
-        clues=quoted + quote_logs_of_missing_server(promised, hit),
-        load=stated_load.describe_store_writes([one.recorded for one in hit]),
-        diagnoses=diagnose(settings, promised, hit),
-        untried=[*warn_of_untried_lag(settings, hit, ran)],
+        spent=outage_stages,
+        evidence=worst_round_evidence(promise_verdicts, rounds),
+        likely_settings=_likely_settings(settings, promise_verdicts, rounds),
+        applications=_application_rows(experiment, impact),
+        clues=log_quotes + quote_logs_of_missing_server(promise_verdicts, rounds),
+        load=stated_load.describe_store_writes([figures.recorded for figures in rounds]),
+        diagnoses=diagnose(settings, promise_verdicts, rounds),
+        untried=[*warn_of_untried_lag(settings, rounds, experiments_run)],
     )
+
+
+def _likely_settings(settings: Any, promise_verdicts: list[Verdict], rounds: list[RoundFigures]) -> list[str]:
+    advice = advice_on_settings(settings, promise_verdicts, rounds)  # may be of a subclass of `str`
+    return [*map(str, advice), *describe_brief_freeze(rounds), *describe_disk_fault(rounds)]
+
+
+def _application_rows(experiment: ExperimentFigures, impact: Impact[RoundFigures]) -> list[ApplicationRow]:
+    recordings = [figures.recorded for figures in experiment.rounds]
+    return [
+        application_row(application, rate=stated_load.offered_rate_text(application.path, recordings))
+        for application in impact.applications
+    ]
 
 
 def broke_data_promise(fault: FaultRow) -> bool:

@@ -2,6 +2,7 @@
 
 Each fault has a row, and one more for each of the user's applications. Below them stand its diagnoses, the other
 promises (assertions about the experiment) that it did not keep, and its warnings. Its details are folded away.
+A `FaultRow` already has all these sentences, and an empty one means that there is nothing to say.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ COLUMN_HEADINGS = {
 
 
 class TableRow(NamedTuple):
-    """A row of the table, with its answers by column."""
+    """A row of the table. The keys of `cells` are those of COLUMN_HEADINGS."""
 
     title: str
     verdict: str
@@ -39,25 +40,32 @@ class TableRow(NamedTuple):
     @property
     def remarks(self) -> list[str]:
         """What its figures alone would hide."""
-        return [remark for answer in self.cells.values() for remark in answer.remarks]
+        return [remark for cell in self.cells.values() for remark in cell.remarks]
 
 
 def table_rows(fault: FaultRow) -> Iterator[TableRow]:
-    """Yield a fault's row, and one for each of the user's applications."""
-    ms = fault.logins.figures.get("slowest")
-    slowest = Cell(format_duration(ms) if ms else NOT_MEASURED, "", NOT_RUN, is_measured=bool(ms))
+    """Yield a fault's own row, and then one for each of the user's applications."""
+    slowest_ms = fault.logins.figures.get("slowest")
+    slowest = Cell(
+        measured=format_duration(slowest_ms) if slowest_ms else NOT_MEASURED,
+        promised="",
+        verdict=NOT_RUN,  # no promise is about this column
+        is_measured=bool(slowest_ms),
+    )
     cells = {"writes": fault.writes, "logins": fault.logins, "slowest": slowest, "data": fault.data}
     yield TableRow(fault.title, fault.verdict, cells)
-    yield from (
-        TableRow(each.title, each.verdict, {"writes": each.service, "data": each.data}) for each in fault.applications
-    )
+    for application in fault.applications:
+        yield TableRow(
+            application.title, application.verdict, {"writes": application.service, "data": application.data}
+        )
 
 
-def figure_and_small_print(answer: Cell) -> tuple[str, str]:
+def figure_and_small_print(cell: Cell) -> tuple[str, str]:
     """Return a cell's figure, and the small print below it: its limit, or a caveat."""
-    limit = answer.limit if answer.is_unlimited else answer.limit and f"limit {answer.limit}"
-    figure, _, caveat = (answer.figure or answer.measured).partition("; ")
-    return figure, limit or caveat
+    figure, _, caveat = (cell.figure or cell.measured).partition("; ")  # as in `none; 12 not checked`
+    if not cell.limit:
+        return figure, caveat
+    return figure, cell.limit if cell.is_unlimited else f"limit {cell.limit}"
 
 
 def promise_count(fault: FaultRow) -> str:
@@ -68,50 +76,64 @@ def promise_count(fault: FaultRow) -> str:
     return f"{count or ''} {VERDICT_WORDS[fault.verdict]}".lstrip()
 
 
-def describe_unkept(broken: UnkeptPromise, more: int) -> tuple[str, str]:
-    """Return the name of a promise that was not kept, and what was found instead. `more` promises share that."""
-    measured = f" (measured: {broken.measured})" if broken.measured else ""
-    return f"{broken.quoted}{measured}{and_more_suffix(more)}", truncate(broken.told or broken.why, 2 * MAX_TEXT_LENGTH)
+def describe_unkept(promise: UnkeptPromise, more: int) -> tuple[str, str]:
+    """Return the name of a promise that was not kept, and the reason. So many `more` have the same reason."""
+    measured = f" (measured: {promise.measured})" if promise.measured else ""
+    reason = promise.told or promise.why  # `told` has it in plainer words, if there are any
+    return f"{promise.quoted}{measured}{and_more_suffix(more)}", truncate(reason, 2 * MAX_TEXT_LENGTH)
 
 
 def columns_in_use(faults: Sequence[FaultRow]) -> dict[str, str]:
     """Return the headings of the columns in which anything was measured or promised."""
-    cells = (cell for fault in faults for line in table_rows(fault) for cell in line.cells.items())
-    filled = {name for name, answer in cells if answer.is_measured or answer.verdict != NOT_RUN}
-    return {name: heading for name, heading in COLUMN_HEADINGS.items() if name in filled}
+    rows = [row for fault in faults for row in table_rows(fault)]
+    in_use = {
+        column for row in rows for column, cell in row.cells.items() if cell.is_measured or cell.verdict != NOT_RUN
+    }
+    return {column: heading for column, heading in COLUMN_HEADINGS.items() if column in in_use}
 
 
 def undiagnosed_promises(fault: FaultRow) -> list[UnkeptPromise]:
     """Return the promises that were not kept, and that no diagnosis stands for."""
-    return [each for each in fault.broken if not any(each.promise in one.promises for one in fault.diagnoses)]
+    diagnosed = {promise for diagnosis in fault.diagnoses for promise in diagnosis.promises}
+    return [unkept for unkept in fault.broken if unkept.promise not in diagnosed]
+
+
+def all_undiagnosed_promises(summary: Summary) -> list[UnkeptPromise]:
+    """Return the same for a whole run, including the tests and conditions that belong to no fault."""
+    return [*summary.broken, *(unkept for fault in summary.faults for unkept in undiagnosed_promises(fault))]
 
 
 def fault_warnings(fault: FaultRow) -> list[Note]:
     """Return what must not be folded away, unless a diagnosis already says it."""
-    in_diagnoses = {advice for one in fault.diagnoses for advice in one.likely_settings}
-    notes = [] if any(one.names_two_leaders for one in fault.diagnoses) else [Note(fault.two_leaders, FAIL)]
-    notes += [Note(fault.caveat, UNKNOWN), *(Note(one) for one in fault.likely_settings if one not in in_diagnoses)]
+    notes = []
+    if not _diagnosis_names_two_leaders(fault):
+        notes.append(Note(fault.two_leaders, FAIL))
+    notes.append(Note(fault.caveat, UNKNOWN))
+    already_advised = {advice for diagnosis in fault.diagnoses for advice in diagnosis.likely_settings}
+    notes += [Note(advice) for advice in fault.likely_settings if advice not in already_advised]
     return [note for note in notes if note.text]
 
 
 def fault_story(fault: FaultRow, in_full: bool = False) -> list[Note]:
-    """Return how the fault went. A kept one quotes the servers only `in_full`."""
-    clues = fault.clues if in_full or fault.verdict != PASS else []
-    stages = [Note(each, "stage") for each in fault.stages]
-    return [*plain_notes(fault.explanation, *clues), *stages, *plain_notes(fault.claimed, fault.evidence)]
+    """Return how the fault went. If every promise was kept, the servers' logs are quoted only `in_full`."""
+    log_quotes = fault.clues if in_full or fault.verdict != PASS else []
+    return [
+        *plain_notes(fault.explanation, *log_quotes),
+        *(Note(sentence, look="stage") for sentence in fault.stages),
+        *plain_notes(fault.claimed, fault.evidence),
+    ]
 
 
 def fault_details(fault: FaultRow, in_full: bool = False) -> list[Note]:
-    """Return the figures that the cells leave out, followed by the story."""
-    figures = [
-        f"{line.title if position else COLUMN_HEADINGS[name]}: {'; '.join(answer.details)}."
-        for position, line in enumerate(table_rows(fault))
-        for name, answer in line.cells.items()
-        if answer.details
-    ]
-    both = fault.two_leaders if any(one.names_two_leaders for one in fault.diagnoses) else ""  # else it is a warning
-    return [*plain_notes(*figures, both), *fault_story(fault, in_full), *plain_notes(fault.load)]
+    """Return the figures that the cells leave out, followed by how the fault went."""
+    own_row, *application_rows = table_rows(fault)
+    labelled_cells = [(COLUMN_HEADINGS[column], cell) for column, cell in own_row.cells.items()]
+    labelled_cells += [(row.title, cell) for row in application_rows for cell in row.cells.values()]
+    sentences = [f"{label}: {'; '.join(cell.details)}." for label, cell in labelled_cells if cell.details]
+    if _diagnosis_names_two_leaders(fault):  # otherwise, this sentence is among the warnings
+        sentences.append(fault.two_leaders)
+    return [*plain_notes(*sentences), *fault_story(fault, in_full), *plain_notes(fault.load)]
 
 
-def all_undiagnosed_promises(summary: Summary) -> list[UnkeptPromise]:
-    return [*summary.broken, *(each for fault in summary.faults for each in undiagnosed_promises(fault))]
+def _diagnosis_names_two_leaders(fault: FaultRow) -> bool:
+    return any(diagnosis.names_two_leaders for diagnosis in fault.diagnoses)

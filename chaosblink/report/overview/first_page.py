@@ -1,4 +1,8 @@
-"""Chooses the faults for the report's first page: the most worrying ones, and a sentence about the others."""
+"""Chooses the faults for the HTML report's first page: the most worrying ones, and a sentence about the others.
+
+A `FaultRow` is one experiment's result in words. Its cells `writes`, `logins` and `data` keep their numbers in
+`figures`. A promise is an assertion about the experiment, and a signer's waiver accepts one that was not kept.
+"""
 
 from __future__ import annotations
 
@@ -22,67 +26,82 @@ MAX_FAULTS = 6
 """The most faults on the first page. The default run has that many."""
 MAX_REASONS = 3
 """The most reasons or warnings that are listed in one place, unless more are about lost data."""
-_SKIPPED = 2
-"""With more reasons than these, what was not run moves to the details."""
+_MAX_SKIPPED_NOTES = 2
+"""If there are more notes than these on what was not run, they move to a section of their own."""
 
 
 def first_page_values(
-    summary: Summary, own: Snapshot, compared: Comparison | None, decision: Decision | None
+    summary: Summary, snapshot: Snapshot, compared: Comparison | None, decision: Decision | None
 ) -> TemplateValues:
-    """Return the faults of the first page, those that move to the details, and the waivers."""
-    worse = Counter(
-        change.new.experiment for change in (compared.changes_with(WORSE) if compared else []) if change.new
-    )
-    faults = sorted(summary.faults, key=lambda fault: _worry(fault, worse[fault.experiment]))
+    """Return what the templates know as `first`. `compared` is the comparison with a baseline, if the run has one."""
+    regressions = compared.changes_with(WORSE) if compared else []
+    regression_counts = Counter(change.new.experiment for change in regressions if change.new)
+    faults = sorted(summary.faults, key=lambda fault: _most_worrying_first(fault, regression_counts[fault.experiment]))
+    others = faults[MAX_FAULTS:]
     skipped = [*view.notes_on_skipped(summary)]
+    waivers = decision.waivers if decision else []
     return {
         "faults": faults[:MAX_FAULTS],
-        "others": faults[MAX_FAULTS:],
-        "others_not_kept": sum(fault.verdict not in (PASS, NOT_RUN) for fault in faults[MAX_FAULTS:]),
-        "about_others": _about(faults[MAX_FAULTS:]),
-        "skipped": skipped if len(skipped) > _SKIPPED else [],
-        "most": MAX_REASONS,
-        "listed": partial(most_urgent_reasons, most=MAX_REASONS),
-        "worse": worse,
-        "waivers": [(waiver, _waived(waiver, own)) for waiver in (decision.waivers if decision else [])],
+        "others": others,
+        "others_not_kept": sum(map(_has_unkept_promise, others)),
+        "about_others": _describe_others(others),
+        "skipped": skipped if len(skipped) > _MAX_SKIPPED_NOTES else [],
+        "max_reasons": MAX_REASONS,
+        "most_urgent_reasons": partial(most_urgent_reasons, most=MAX_REASONS),
+        "regression_counts": regression_counts,
+        "waivers": [(waiver, _waived_sentence(waiver, snapshot)) for waiver in waivers],
     }
 
 
-def _worry(fault: FaultRow, worse: int) -> tuple[float, ...]:
-    """Order by lost data, two leaders, verdict, regressions, allowed losses, no failover, and then outages."""
-    failures = not broke_data_promise(fault), not fault.two_leaders, DISPLAY_ORDER.index(fault.verdict)
+def _most_worrying_first(fault: FaultRow, regression_count: int) -> tuple[float, ...]:
+    """Return a key that sorts the faults. False comes before True, so each worry is negated."""
     without_logins_ms = fault.logins.figures.get("down") or 0
-    return *failures, -worse, not _lost(fault), not fault.caveat, -without_logins_ms, -_share(fault)
+    return (
+        not broke_data_promise(fault),
+        not fault.two_leaders,
+        DISPLAY_ORDER.index(fault.verdict),  # the worst verdict comes first
+        -regression_count,
+        not _lost_writes(fault),
+        not fault.caveat,  # nothing failed over
+        -without_logins_ms,
+        -_share_of_outage_limit(fault),
+    )
 
 
-def _lost(fault: FaultRow) -> bool:
+def _has_unkept_promise(fault: FaultRow) -> bool:
+    return fault.verdict not in (PASS, NOT_RUN)
+
+
+def _lost_writes(fault: FaultRow) -> bool:
+    """Return whether any write was lost, even if the promises allow that."""
     return bool(fault.data.figures.get("lost"))
 
 
-def _share(fault: FaultRow) -> float:
+def _share_of_outage_limit(fault: FaultRow) -> float:
     """Return how much of its promised time without writes a fault used."""
-    judged, bound = (fault.writes.figures.get(name) for name in ("judged", "promised"))
-    return judged / bound if judged and bound else 0
+    outage_ms = fault.writes.figures.get("judged")
+    limit_ms = fault.writes.figures.get("promised")
+    return outage_ms / limit_ms if outage_ms and limit_ms else 0
 
 
-def _about(others: list[FaultRow]) -> str:
-    """Say what the faults that did not fit could hide."""
+def _describe_others(others: list[FaultRow]) -> str:
+    """Sum up the faults that did not fit on the first page, so that it hides nothing alarming."""
     counts = {
-        "did not keep every promise": sum(fault.verdict not in (PASS, NOT_RUN) for fault in others),
+        "did not keep every promise": sum(map(_has_unkept_promise, others)),
         "had two leaders at once": sum(bool(fault.two_leaders) for fault in others),
-        "lost data": sum(map(_lost, others)),
+        "lost data": sum(map(_lost_writes, others)),
         "had writes that were not checked": sum("not_looked_for" in fault.data.figures for fault in others),
         "only restarted a leader in some round": sum(bool(fault.caveat) for fault in others),
     }
-    listed = ", ".join(f"{count} {what}" for what, count in counts.items() if count)
-    closest = max(map(_share, others), default=0)
-    about = f"Of these, {listed}." if listed else "None of them broke a promise or lost data."
-    if 0 < closest <= 1:
-        about += f" The closest used {math.ceil(100 * closest)} % of its allowed time without writes."
-    return about
+    worries = ", ".join(f"{count} {what}" for what, count in counts.items() if count)
+    text = f"Of these, {worries}." if worries else "None of them broke a promise or lost data."
+    highest_share = max(map(_share_of_outage_limit, others), default=0)
+    if 0 < highest_share <= 1:
+        text += f" The closest used {math.ceil(100 * highest_share)} % of its allowed time without writes."
+    return text
 
 
-def _waived(waiver: Waiver, own: Snapshot) -> str:
-    """Return the promise's sentence, from the experiment with the worst verdict; empty if it was not run."""
-    covered = [figure for key, figure in own.figures.items() if waiver.covers(key)]
+def _waived_sentence(waiver: Waiver, snapshot: Snapshot) -> str:
+    """Return the waived promise in words, from the experiment with the worst verdict; empty if it was not run."""
+    covered = [figure for key, figure in snapshot.figures.items() if waiver.covers(key)]
     return min(covered, key=lambda figure: DISPLAY_ORDER.index(figure.verdict)).sentence if covered else ""

@@ -20,17 +20,22 @@ class JudgedRun:
     run: Run
     verdicts: list[Verdict]
     experiments: Sequence[ExperimentFigures]
-    promised: dict[str, list[Verdict]]
+    promise_verdicts: dict[str, list[Verdict]]
+    """Only the verdicts on promises, which are the assertions about an experiment, and none on tests."""
     impacts: dict[str, Impact[RoundFigures]]
+    """What each fault did to writes, logins and data."""
     faults: dict[str, FaultRow]
     """The impacts in words."""
 
 
 def gather_judged_run(run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures]) -> JudgedRun:
     """Join the verdicts with the figures that `measure_run` has returned."""
-    promised, impacts, faults = by_experiment(verdicts), {}, {}
+    promise_verdicts = by_experiment(verdicts)
+    impacts = {}
+    faults = {}
     for experiment in experiments:
-        judged = promised.get(experiment.name, [])
-        impact = impacts[experiment.name] = impact_of(judged, experiment.rounds)
-        faults[experiment.name] = build_fault_row(run, experiment, verdicts, judged, impact)
-    return JudgedRun(run, verdicts, experiments, promised, impacts, faults)
+        own_verdicts = promise_verdicts.get(experiment.name, [])
+        impact = impact_of(own_verdicts, experiment.rounds)
+        impacts[experiment.name] = impact
+        faults[experiment.name] = build_fault_row(run, experiment, verdicts, own_verdicts, impact)
+    return JudgedRun(run, verdicts, experiments, promise_verdicts, impacts, faults)

@@ -9,11 +9,12 @@ MAX_TEXT_LENGTH = 300
 
 
 class Note(NamedTuple):
-    """A remark, and its look: the verdict in whose colour it is shown, or `stage`."""
+    """A remark. Its `look` is empty, the verdict whose colour it takes, or `stage` for a stage of the failover."""
 
     text: str
     look: str = ""
 
 
 def plain_notes(*texts: str) -> list[Note]:
+    """Return a note without a colour for each text that is not empty."""
     return [Note(text) for text in texts if text]

@@ -1,7 +1,7 @@
 """Words how far a run's verdict reaches: what it left out, how much data it had, and which rules it applied.
 
-It also warns of what the run saw besides its promises: data that vanished, and conformance rules that fail. Each round
-applies those rules and reads the stores' sizes before and after its fault, which is its `Readiness`.
+It also warns of data that vanished, and of failing conformance rules, which check the servers' settings. Each round
+(one injection of a fault) applies those rules before and after its fault, and keeps the results in its `Readiness`.
 """
 
 from __future__ import annotations
@@ -10,14 +10,14 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from chaosblink.history import USER_LOCUSTFILE_PATH, USER_PATH_PREFIX
-from chaosblink.judgement.checkers import readiness
-from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.checkers.readiness import broken_rules, stores_that_lost_most_data
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.recording.readiness import Readiness, Reading, Size
+from chaosblink.recording.readiness import Readiness
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.rule_results import FAIL, OFF, PASS
 from chaosblink.recording.run_facts import SHARDS
-from chaosblink.report.wording import component_class, counted
+from chaosblink.report.overview.data_sizes import describe_data_sizes
+from chaosblink.report.wording import component_title, counted
 
 EXPERIMENTS_OFFERED_KEY = "experiments_offered"
 """The key of run.json with the number of experiments from which the run chose."""
@@ -28,125 +28,104 @@ class Scope:
     """Sentences on how far a run's verdict reaches."""
 
     vanished: list[str] = field(default_factory=list)
+    """One for each store that lost most of the data that it had before a round."""
     warnings: list[str] = field(default_factory=list)
     """One for each rule that fails, and was not seen to hold before the faults."""
     limits: list[str] = field(default_factory=list)
-    """The experiments that were left out, and whose writes were timed."""
+    """What the run left out or made easier, such as experiments or the user's own application."""
     sizes: list[str] = field(default_factory=list)
     """The amount of data."""
     rules: list[str] = field(default_factory=list)
     """How many rules were applied, and why the others were not."""
 
 
-def scope_of(run: Run, rounds: Sequence[Round], failed: Collection[str] = ()) -> Scope:
-    """Return the scope of a run with these rounds, in the order in which they ran. `failed` rules have a verdict."""
-    every = [reading for each in rounds if (reading := each.readiness)]
-    vanished = [line for each in rounds for line in _vanished(each)]
-    limits = [*_left_out(run), *_helped(run), *_whose_writes(run, rounds)]
-    if any(each.deletes_data for each in every):
+def scope_of(run: Run, rounds: Sequence[Round], failed_rules: Collection[str] = ()) -> Scope:
+    """Return the scope of a run with these rounds, in the order in which they ran.
+
+    `failed_rules` already have a failed verdict in the report, and so need no warning.
+    """
+    checks = [readiness for recorded in rounds if (readiness := recorded.readiness)]
+    limits = [*_left_out_experiments(run), *_servers_helped_to_return(run), *_untested_application(run, rounds)]
+    if any(readiness.deletes_data for readiness in checks):
         limits.append("With --deletes-data, only our own writes were looked for.")
-    sizes = [*_sizes(every, SHARDS in run.facts)]
-    return Scope(vanished, _warnings(every, failed), limits, sizes, list(_about_rules(every)))
+    return Scope(
+        vanished=[sentence for recorded in rounds for sentence in _vanished_data(recorded)],
+        warnings=_rule_warnings(checks, failed_rules),
+        limits=limits,
+        sizes=list(describe_data_sizes(checks, is_combined=SHARDS in run.facts)),
+        rules=list(_describe_applied_rules(checks)),
+    )
 
 
-def _vanished(recorded: Round) -> Iterator[str]:
+def _vanished_data(recorded: Round) -> Iterator[str]:
+    """Yield a sentence for each store that shrank, and say whether its short-lived data can explain that."""
     where = f"round {recorded.number} of {recorded.experiment}"
-    for store, clause in readiness.stores_that_lost_most_data(recorded).items():
-        if store in readiness.stores_that_lost_most_data(recorded, beyond_turnover=True):
+    for store, clause in stores_that_lost_most_data(recorded).items():
+        if store in stores_that_lost_most_data(recorded, beyond_turnover=True):
             yield f"Existing data has vanished in {where}: {clause}. If that was on purpose, use --deletes-data."
         else:
             yield f"In {where}, {clause}. Its caches, queues or expiring keys were large enough to explain that."
 
 
-def _left_out(run: Run) -> Iterator[str]:
-    parts = run.facts_with_shards
-    offered = max((count for part in parts if isinstance(count := part.get(EXPERIMENTS_OFFERED_KEY), int)), default=0)
-    if (left := offered - len(run.experiments)) > 0:
-        yield f"This run left out {left} of {offered} experiments."
+def _left_out_experiments(run: Run) -> Iterator[str]:
+    counts = [facts.get(EXPERIMENTS_OFFERED_KEY) for facts in run.facts_with_shards]  # a combined run has several
+    offered = max((count for count in counts if isinstance(count, int)), default=0)
+    if (left_out := offered - len(run.experiments)) > 0:
+        yield f"This run left out {left_out} of {offered} experiments."
 
 
-def _helped(run: Run) -> Iterator[str]:
-    """Say which servers did not have to return by themselves."""
-    values = run.facts_with_shards[-1].get("values")
-    for component, entry in values.items() if isinstance(values, dict) else ():
-        if isinstance(entry, dict) and "after_start" in entry:
-            did = "unsealed" if "unseal" in str(entry["after_start"]) else "helped"
-            title = component_class(component).title or component
+def _servers_helped_to_return(run: Run) -> Iterator[str]:
+    """Name the components for which the user's platform file has a command that we run after each restart."""
+    platform_file = run.facts_with_shards[-1].get("values")
+    if not isinstance(platform_file, dict):
+        return
+    for component, section in platform_file.items():
+        if isinstance(section, dict) and "after_start" in section:
+            did = "unsealed" if "unseal" in str(section["after_start"]) else "helped"
+            title = component_title(component)
             yield f"The suite {did} each restarted server of {title} with `after_start`, so none had to return alone."
 
 
-def _whose_writes(run: Run, rounds: Sequence[Round]) -> Iterator[str]:
-    """Warn on a platform file's servers, whose target is PLACE/NAME, that no application was measured."""
-    paths = {path for each in rounds for path in each.settings.get("paths", ())}
-    if (
-        paths
-        and "/" in run.target
-        and not any(path.startswith(USER_PATH_PREFIX) or path == USER_LOCUSTFILE_PATH for path in paths)
-    ):
+def _untested_application(run: Run, rounds: Sequence[Round]) -> Iterator[str]:
+    """Warn if the run tested the user's own servers, but none of its clients called the user's application."""
+    uses_platform_file = "/" in run.target  # such as `containers/shop`
+    clients = {path for recorded in rounds for path in recorded.settings.get("paths", ())}
+    calls_application = any(path.startswith(USER_PATH_PREFIX) or path == USER_LOCUSTFILE_PATH for path in clients)
+    if clients and uses_platform_file and not calls_application:
         yield "Your application was not tested: add it under `paths`."
 
 
-def _sizes(every: Sequence[Readiness], is_combined: bool) -> Iterator[str]:
-    """Word the stores' sizes. A combined run had several platforms, so it has no before and after."""
-    sentences, unknown = [], []
-    for component in dict.fromkeys(store.partition("-")[0] for each in every for store in each.before.sizes):
-        with_store = [
-            each for each in every if any(store.partition("-")[0] == component for store in each.before.sizes)
-        ]
-        was, now, title = (
-            _total(with_store[0].before, component),
-            _total(with_store[-1].after, component),
-            component_class(component).title or component,
-        )
-        known = [
-            size for each in with_store for reading in (each.before, each.after) if (size := _total(reading, component))
-        ]
-        if is_combined and known:
-            sentences.append(f"{title} had up to {max(known, key=lambda size: size.bytes)}.")
-        elif was or now:
-            sentences.append(f"{title} had {was or 'an unknown size'} before, and {now or 'an unknown size'} after.")
-        else:
-            unknown.append(title)
-    yield from sentences
-    if unknown:
-        yield f"The size of {join_names(unknown)} is not known."
-    if sentences or unknown:
-        yield f"The time to rejoin holds only for {'that much' if sentences else 'the present amount of'} data."
-
-
-def _total(reading: Reading, component: str) -> Size | None:
-    """Return the size of all sets together; None unless each has told its own."""
-    sets = [size for store, size in reading.sizes.items() if store.partition("-")[0] == component]
-    known = [size for size in sets if size]
-    if not known or known != sets:
-        return None
-    keys = None if known[0].keys is None else sum(size.keys or 0 for size in known)
-    return Size(sum(size.bytes for size in known), keys)
-
-
-def _warnings(every: Sequence[Readiness], failed: Collection[str]) -> list[str]:
+def _rule_warnings(checks: Sequence[Readiness], failed_rules: Collection[str]) -> list[str]:
     """Word each rule that failed, unless it has a verdict, or a fault of this run is known to have broken it."""
-    broken = {*failed, *(rule.rule for each in every for rule in readiness.broken_rules(each))}
-    by_rule: dict[str, str] = {}
-    for each in every:
-        later = {rule.rule: rule for rule in each.after.rules if rule.status == FAIL}
-        settled = [rule for rule in later.values() if rule.component not in each.unsettled]
-        for rule in (
-            rule for rule in (*each.before.rules, *settled) if rule.status == FAIL and rule.rule not in broken
-        ):
-            now = later.get(rule.rule, rule)
-            since = f" Afterwards: {now.why}." if {*rule.present} - {*now.present} else ""
-            by_rule.setdefault(rule.rule, f"Warning: {rule.line()} (rule {rule.rule}).{since}")
-    return list(by_rule.values())
+    broken_by_fault = {result.rule for readiness in checks for result in broken_rules(readiness)}
+    reported_elsewhere = {*failed_rules, *broken_by_fault}
+    warnings: dict[str, str] = {}  # by rule; the first failure of each stays
+    for readiness in checks:
+        failed_before = [result for result in readiness.before.rules if result.status == FAIL]
+        failed_after = {result.rule: result for result in readiness.after.rules if result.status == FAIL}
+        # A component whose servers never all returned may fail a rule for that reason alone.
+        still_failing = [result for result in failed_after.values() if result.component not in readiness.unsettled]
+        for result in (*failed_before, *still_failing):
+            if result.rule in reported_elsewhere:
+                continue
+            warning = f"Warning: {result.line()} (rule {result.rule})."
+            after = failed_after.get(result.rule)
+            if after and {*result.present} - {*after.present}:  # such as a replication slot that is now gone too
+                warning += f" Afterwards: {after.why}."
+            warnings.setdefault(result.rule, warning)
+    return list(warnings.values())
 
 
-def _about_rules(every: Sequence[Readiness]) -> Iterator[str]:
-    results = [rule for each in every for rule in each.before.rules]
-    applied = {rule.rule for rule in results if rule.status in (PASS, FAIL)}
+def _describe_applied_rules(checks: Sequence[Readiness]) -> Iterator[str]:
+    """Count the rules that gave an answer in some round, and list the others by their reason."""
+    results = [result for readiness in checks for result in readiness.before.rules]
+    applied = {result.rule for result in results if result.status in (PASS, FAIL)}
     if applied:
         yield f"Each round began and ended with {counted(len(applied), 'conformance rule')}."
-    others: dict[tuple[str, str], list[str]] = {}
-    for rule in {rule.rule: rule for rule in results if rule.rule not in applied}.values():
-        what = "Turned off" if rule.status == OFF else "Not checked"
-        others.setdefault((what, rule.fix or rule.why), []).append(rule.rule)
-    yield from (f"{what}: {', '.join(rules)} ({why})." for (what, why), rules in others.items())
+    last_results = {result.rule: result for result in results if result.rule not in applied}
+    rules_by_reason: dict[tuple[str, str], list[str]] = {}
+    for result in last_results.values():
+        label = "Turned off" if result.status == OFF else "Not checked"
+        rules_by_reason.setdefault((label, result.fix or result.why), []).append(result.rule)
+    for (label, why), rules in rules_by_reason.items():
+        yield f"{label}: {', '.join(rules)} ({why})."

@@ -1,4 +1,7 @@
-"""Lists the single points of failure: the servers without which users were not served."""
+"""Lists the single points of failure for the first page: the servers without which users were not served.
+
+Victims are the servers that a fault took away. `judgement.impact` has already decided what each loss showed.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,9 @@ class SinglePoints:
     """The victims of a run by what their loss showed. Servers that were lost together are joined by ` + `."""
 
     found: list[str] = field(default_factory=list)
+    """Users were not served without them."""
     accepted: list[str] = field(default_factory=list)
+    """The same, but the user has declared that acceptable."""
     not_known: list[str] = field(default_factory=list)
     served_without: list[str] = field(default_factory=list)
 
@@ -26,9 +31,11 @@ class SinglePoints:
         """Return the lines for the first page; none if the run took no server away."""
         needed = sorted([*self.found, *(f"{name} (accepted)" for name in self.accepted)])
         single = [name for name in needed if TOGETHER not in name]
-        some_spare = any(TOGETHER not in name for name in self.served_without)
+        served_without_a_single_one = any(TOGETHER not in name for name in self.served_without)
+        if not single and served_without_a_single_one:
+            single = ["none found"]
         lists = {
-            "Single points of failure": single or ["none found"] * some_spare,
+            "Single points of failure": single,
             "Users were not served without": [name for name in needed if TOGETHER in name],
             "Users were served without": self.served_without,
             "No evidence either way": self.not_known,
@@ -36,14 +43,23 @@ class SinglePoints:
         return [f"{what}: {', '.join(names)}" for what, names in lists.items() if names]
 
 
-def single_points(promised: Mapping[str, Sequence[Verdict]], experiments: Sequence[ExperimentFigures]) -> SinglePoints:
-    """Sort the victims of all rounds that took servers away."""
-    states_by_victims = results_by_victims(
-        promised, {each.name: [one.recorded for one in each.rounds] for each in experiments}
+def single_points(
+    promise_verdicts: Mapping[str, Sequence[Verdict]], experiments: Sequence[ExperimentFigures]
+) -> SinglePoints:
+    """Sort the victims of all rounds that took servers away. `promise_verdicts` are by experiment."""
+    rounds = {experiment.name: [figures.recorded for figures in experiment.rounds] for experiment in experiments}
+    results = {}
+    for victims, result in results_by_victims(promise_verdicts, rounds).items():
+        # In place of the servers' names, the key may be the name of the experiment that hit them.
+        label = experiment_title(victims) if isinstance(victims, str) else TOGETHER.join(victims)
+        results[label] = result
+
+    def victims_with(wanted: str) -> list[str]:
+        return sorted(label for label, result in results.items() if result == wanted)
+
+    return SinglePoints(
+        found=victims_with(NEEDED),
+        accepted=victims_with(ACCEPTED),
+        not_known=victims_with(NOT_KNOWN),
+        served_without=victims_with(SPARE),
     )
-    shown = {
-        experiment_title(hit) if isinstance(hit, str) else TOGETHER.join(hit): state
-        for hit, state in states_by_victims.items()
-    }
-    states = (NEEDED, ACCEPTED, NOT_KNOWN, SPARE)
-    return SinglePoints(*(sorted(name for name in shown if shown[name] == state) for state in states))

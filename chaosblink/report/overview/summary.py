@@ -1,6 +1,10 @@
-"""A run in a minute: the verdict, and for each fault how long users waited, which logins failed and what was lost.
+"""Builds a run's `Summary`: its verdict and, for each fault, how long users waited and what was lost.
 
-The first page, the end of a run in the terminal, summary.md and summary.json all show this one structure.
+The first page, the end of a run in the terminal, summary.md and summary.json all show this one record. It is stored, so
+its fields keep their names. Most of them are finished sentences, which are empty if there is nothing to say.
+
+An experiment injects its fault once in each round. A promise is an assertion about it, and has a `Verdict`, as each
+test does. The `Outcome` is the decision on the whole run.
 """
 
 from __future__ import annotations
@@ -29,37 +33,42 @@ from chaosblink.report.wording import counted, experiment_title, promise_sentenc
 from chaosblink.system import version
 from chaosblink.system.subject import abbreviate_commit
 
-_LISTED = 20
+_MAX_NAMES = 20
 """The most names that are listed for one reason why they were not run."""
 
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """The whole run; `rounds` are those in which the fault hit, `disturbed` those of them with late clients."""
+    """The whole run in words."""
 
     verdict: str
+    """KEPT, BROKEN, UNKNOWN or INCONCLUSIVE."""
     sentence: str
+    """What follows the verdict, such as `38 of 40 promises kept, 2 broken`."""
     kept: int
     promises: int
+    """How many promises and tests were judged, of which `kept` held."""
     rounds: int
+    """How many rounds had their fault."""
     disturbed: int
+    """In how many of those our measuring clients ran late."""
     duration: str
     target: str
     commit: str
     when: str
     faults: list[FaultRow]
     broken: list[UnkeptPromise]
-    """Those without a fault: of the conformance suites, or the run's own files."""
+    """The failures that belong to no fault: conformance tests, and conditions of the whole run."""
     not_run: dict[str, list[str]]
     """What was not run, by reason. Conformance tests that do not apply to this platform are only counted."""
     timed_again: list[str] = field(default_factory=list)
-    """Attempts whose place a repeat has taken, and false starts, each with its reason."""
+    """The rounds that had to be repeated, each with its reason."""
     comparison: str = ""
     """Whether the run is worse than its baseline, in one line; empty without a baseline."""
     changed_figures: list[str] = field(default_factory=list)
     """The worst changes since the baseline, one line each."""
     stand_ins: list[str] = field(default_factory=list)
-    """What the run replaced by something else."""
+    """The real products in whose place a substitute ran."""
     rates: str = ""
     """The load that the clients caused, and why."""
     logins_through: str = ""
@@ -93,41 +102,41 @@ class Summary:
 
 
 def summarise(run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures]) -> Summary:
-    """Summarise a judged run; faults that lost data come first, then those with another broken promise."""
+    """Summarise a run from its verdicts and figures alone."""
     return summary_of(gather_judged_run(run, verdicts, experiments), decide(run.folder, verdicts))
 
 
 def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
     """Summarise a run whose faults and outcome are already worked out."""
     run, verdicts, experiments = judged.run, judged.verdicts, judged.experiments
-    left_out, words = run.plan.get("not_run") or {}, [each.verdict for each in verdicts]
-    titles = {each.name: each.title for each in experiments}
-    every = [one for experiment in experiments for one in experiment.rounds if one.recorded.t0 is not None]
+    results = [verdict.verdict for verdict in verdicts]
+    failed_promises = [verdict.promise for verdict in verdicts if verdict.verdict == FAIL]
+    titles = {experiment.name: experiment.title for experiment in experiments}
+    all_rounds = [figures for experiment in experiments for figures in experiment.rounds]
+    rounds = [figures for figures in all_rounds if figures.recorded.t0 is not None]  # the fault took effect
+    recordings = [figures.recorded for figures in rounds]
     return Summary(
         verdict=outcome.word,
         sentence=outcome_words.headline_sentence(outcome),
-        kept=words.count(PASS),
-        promises=len(verdicts) - words.count(NOT_RUN),
-        rounds=len(every),
-        disturbed=sum(bool(one.disturbed) for one in every),
+        kept=results.count(PASS),
+        promises=len(results) - results.count(NOT_RUN),
+        rounds=len(rounds),
+        disturbed=sum(bool(figures.disturbed) for figures in rounds),
         duration=conditions.run_duration_text(run),
         target=json_as_text(run.facts.get("target")),
         commit=conditions.chaosblink_commit(run),
         subject=str(run.facts.get("subject") or ""),
         when=format_time(run.facts.get("wall")),
-        faults=sorted(
-            judged.faults.values(),
-            key=lambda fault: (not broke_data_promise(fault), DISPLAY_ORDER.index(fault.verdict)),
-        ),
+        faults=sorted(judged.faults.values(), key=_worst_first),
         broken=unkept_promises(verdict for verdict in outcome.verdicts if verdict.experiment not in titles),
-        not_run=_not_run([row for row in verdicts if not row.is_for_other_platforms], left_out),
+        not_run=_not_run_by_reason(verdicts, left_out=run.plan.get("not_run") or {}),
         timed_again=[*_attempts_not_counted(verdicts, titles), *_false_starts(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
         tested=conditions.tested_phrase(run.facts),
         rates=rates_summary(run),
-        load=stated_load.describe_load([one.recorded for one in every]),
-        people=stated_load.describe_people(one.people for one in every),
-        sent=stated_load.describe_sent_load([one.sent for one in every]),
+        load=stated_load.describe_load(recordings),
+        people=stated_load.describe_people(figures.people for figures in rounds),
+        sent=stated_load.describe_sent_load([figures.sent for figures in rounds]),
         versions=conditions.store_versions(run),
         coverage=_coverage(judged),
         logins_through=conditions.login_method(run),
@@ -136,34 +145,44 @@ def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
         advice=advice_if_not_timed(run, verdicts) if outcome.word == "INCONCLUSIVE" else "",
         exit_code=outcome.code,
         notes=outcome_words.outcome_notes(outcome),
-        skipped_tests=_skipped_tests(verdicts),
-        scope=scope.scope_of(
-            run, [one.recorded for one in every], [row.promise for row in verdicts if row.verdict == FAIL]
-        ),
-        single_points=single_points(judged.promised, experiments),
+        skipped_tests=_skipped_tests_by_reason(verdicts),
+        scope=scope.scope_of(run, recordings, failed_rules=failed_promises),
+        single_points=single_points(judged.promise_verdicts, experiments),
     )
+
+
+def _worst_first(fault: FaultRow) -> tuple[bool, int]:
+    """Return the key that sorts lost data first, and then the worse verdict."""
+    return not broke_data_promise(fault), DISPLAY_ORDER.index(fault.verdict)
 
 
 def _coverage(judged: JudgedRun) -> Coverage:
-    rounds = [(one, judged.faults[each.name].verdict) for each in judged.experiments for one in each.rounds]
-    is_maintenance = any(one.maintenance for one, _ in rounds)
-    return coverage.coverage_of(
-        judged.run, [(one.recorded, word) for one, word in rounds], judged.verdicts, is_maintenance
-    )
+    rounds_with_verdicts = [
+        (figures.recorded, judged.faults[experiment.name].verdict)
+        for experiment in judged.experiments
+        for figures in experiment.rounds
+    ]
+    is_maintenance = any(figures.maintenance for experiment in judged.experiments for figures in experiment.rounds)
+    return coverage.coverage_of(judged.run, rounds_with_verdicts, judged.verdicts, is_maintenance)
 
 
 def headline_facts(summary: Summary) -> list[str]:
     """Return the facts beside the verdict, in the order in which they matter."""
     rounds = f"{counted(summary.rounds, 'round')} in " if summary.rounds else ""
-    tested = [f"tested {abbreviate_commit(summary.subject)}"] if summary.subject else []
-    ours = "from a package" if summary.commit == version.UNKNOWN_COMMIT else f"commit {summary.commit}"
+    facts = [f"{rounds}{summary.duration}", f"target {summary.target}"]
+    if summary.subject:
+        facts.append(f"tested {abbreviate_commit(summary.subject)}")
     if summary.commit and summary.subject.startswith(summary.commit):
-        ours = "from the same commit"
-    return [f"{rounds}{summary.duration}", f"target {summary.target}", *tested, f"BlinkChaos {ours}"]
+        origin = "from the same commit"
+    elif summary.commit == version.UNKNOWN_COMMIT:
+        origin = "from a package"
+    else:
+        origin = f"commit {summary.commit}"
+    return [*facts, f"BlinkChaos {origin}"]
 
 
 def all_reasons(summary: Summary) -> list[tuple[UnkeptPromise, int]]:
-    """Return the reasons of the whole run."""
+    """Return one unkept promise for each reason in the whole run, and how many more have the same reason."""
     return group_by_reason([*summary.broken, *(broken for fault in summary.faults for broken in fault.broken)])
 
 
@@ -172,7 +191,7 @@ def read_summary(run: Path) -> Summary:
     return summary_file.read(run, Summary)
 
 
-def _skipped_tests(verdicts: list[Verdict]) -> dict[str, list[str]]:
+def _skipped_tests_by_reason(verdicts: list[Verdict]) -> dict[str, list[str]]:
     by_reason: dict[str, list[str]] = {}
     for verdict in filter(is_skipped_test, verdicts):
         why = NOT_TIMED if verdict.verdict == NOT_TIMED else verdict.why or "no reason was given"
@@ -180,20 +199,20 @@ def _skipped_tests(verdicts: list[Verdict]) -> dict[str, list[str]]:
     return by_reason
 
 
-def _not_run(verdicts: list[Verdict], left_out: Collection[str]) -> dict[str, list[str]]:
-    """List what was not run, by reason: experiments that were left out once, otherwise each promise not tested."""
+def _not_run_by_reason(verdicts: list[Verdict], left_out: Collection[str]) -> dict[str, list[str]]:
+    """List the promises that were not run. An experiment that was `left_out` altogether stands for all of its own."""
     by_reason: dict[str, list[str]] = {}
     for verdict in verdicts:
-        if verdict.verdict == NOT_RUN and not is_skipped_test(verdict):
-            name = verdict.experiment
-            what = experiment_title(name) if name in left_out else promise_sentence(verdict)
-            names = by_reason.setdefault(verdict.why or "no reason was given", [])
-            if what not in names:
-                names.append(what)
-    return {
-        why: [*each[:_LISTED], f"and {len(each) - _LISTED} more"] if each[_LISTED:] else each
-        for why, each in by_reason.items()
-    }
+        if verdict.verdict != NOT_RUN or verdict.is_for_other_platforms or is_skipped_test(verdict):
+            continue
+        name = experiment_title(verdict.experiment) if verdict.experiment in left_out else promise_sentence(verdict)
+        names = by_reason.setdefault(verdict.why or "no reason was given", [])
+        if name not in names:
+            names.append(name)
+    for names in by_reason.values():
+        if len(names) > _MAX_NAMES:
+            names[_MAX_NAMES:] = [f"and {len(names) - _MAX_NAMES} more"]
+    return by_reason
 
 
 def _attempts_not_counted(verdicts: list[Verdict], titles: Mapping[str, str]) -> list[str]:
@@ -207,6 +226,7 @@ def _attempts_not_counted(verdicts: list[Verdict], titles: Mapping[str, str]) ->
 
 
 def _false_starts(experiments: Sequence[ExperimentFigures]) -> list[str]:
+    """List each round that was started again because it ended before its fault, with the last reason."""
     return [
         f"{experiment.title}, round {one.recorded.number}: it did not reach its fault at first: {one.false_starts[-1]}"
         for experiment in experiments

@@ -1,6 +1,7 @@
-"""Decides what the first page says, and in which order. The terminal, the page and summary.md only lay it out.
+"""Decides what the first page says about a whole run. The terminal, the page and summary.md only lay it out.
 
-It answers four questions: may I release this, what was tested, what did users notice, and what was not tried.
+A `Summary` already has most sentences, and an empty one means that there is nothing to say. Each function here picks
+those for one place on the page, as `Note`s with the verdict whose colour they take. `fault_view` has the table.
 """
 
 from __future__ import annotations
@@ -8,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from chaosblink.recording.verdicts import FAIL, UNKNOWN
-from chaosblink.report.overview import view
 from chaosblink.report.overview.notes import MAX_TEXT_LENGTH, Note, plain_notes
 from chaosblink.report.overview.summary import Summary
 from chaosblink.report.wording import (
@@ -41,58 +41,59 @@ def verdict_answer(summary: Summary) -> str:
     if summary.exit_code == 0:
         return "Only with exceptions: not every promise was kept, but this run lets those below pass."
     harms = [each.headline for fault in summary.faults for each in fault.diagnoses if each.headline]
-    if summary.verdict == "BROKEN" and harms and not summary.notes:  # a note may excuse the first harm
+    # If the run lets some failures pass, which its notes say, the first harm may be one of those.
+    if summary.verdict == "BROKEN" and harms and not summary.notes:
         return f"No: {truncate(harms[0], MAX_TEXT_LENGTH)}."
     return _ANSWER_BY_VERDICT[summary.verdict]
 
 
 def notes_on_verdict(summary: Summary) -> list[Note]:
-    """Return what qualifies the verdict."""
-    points = summary.single_points
-    return [
-        *(Note(line, FAIL) for line in summary.scope.vanished),
-        *(Note(line, UNKNOWN) for line in (summary.advice, *summary.notes) if line),
-        *(Note(line, FAIL if points.found and not at else "") for at, line in enumerate(points.sentences())),
-    ]
+    """Return what qualifies the verdict: vanished data, excused failures, and single points of failure."""
+    notes = [Note(sentence, FAIL) for sentence in summary.scope.vanished]
+    notes += [Note(sentence, UNKNOWN) for sentence in (summary.advice, *summary.notes) if sentence]
+    for position, sentence in enumerate(summary.single_points.sentences()):
+        names_single_points = position == 0 and summary.single_points.found
+        notes.append(Note(sentence, FAIL) if names_single_points else Note(sentence))
+    return notes
 
 
-def cautions(summary: Summary, most: int | None = None) -> list[Note]:
-    """Return what needs attention although it does not decide the verdict, with at `most` so many warnings."""
-    left = [f"{LEFT_BEHIND_LABEL}: {' '.join(each.split())}" for each in summary.left_behind]
-    return [Note(line, UNKNOWN) for line in (*summary.scope.warnings[:most], *left)]
+def cautions(summary: Summary, max_warnings: int | None = None) -> list[Note]:
+    """Return what needs attention although it does not decide the verdict: failing rules, and leftover test data."""
+    left_behind = [f"{LEFT_BEHIND_LABEL}: {' '.join(each.split())}" for each in summary.left_behind]
+    return [Note(sentence, UNKNOWN) for sentence in (*summary.scope.warnings[:max_warnings], *left_behind)]
 
 
 def notes_on_setup(summary: Summary) -> list[Note]:
-    """Return the stand-ins, applications and load. Stand-ins that `summary.tested` names are not repeated."""
-    unnamed = [each for each in summary.stand_ins if each.lower() not in summary.tested.lower()]
-    plain = [each for each in unnamed if each not in summary.about_stand_ins]
-    sentences = [summary.about_stand_ins[each] for each in unnamed if each not in plain]
-    applications = list(dict.fromkeys(each.name for fault in summary.faults for each in fault.applications))
-    return plain_notes(
-        f"Stand-ins ran in place of {prose_list(plain)}." if plain else "",
-        *sentences,
-        f"Of your applications, we measured {truncate(prose_list(applications), MAX_TEXT_LENGTH)}."
-        if applications
-        else "",
-        summary.load,
-    )
+    """Return the stand-ins (substitutes for real products), the measured applications, and the load."""
+    # The page also shows `summary.tested`, so the stand-ins that it names are not repeated.
+    stand_ins = [name for name in summary.stand_ins if name.lower() not in summary.tested.lower()]
+    sentences = []
+    if undescribed := [name for name in stand_ins if name not in summary.about_stand_ins]:
+        sentences.append(f"Stand-ins ran in place of {prose_list(undescribed)}.")
+    sentences += [summary.about_stand_ins[name] for name in stand_ins if name in summary.about_stand_ins]
+    if applications := list(dict.fromkeys(row.name for fault in summary.faults for row in fault.applications)):
+        sentences.append(f"Of your applications, we measured {truncate(prose_list(applications), MAX_TEXT_LENGTH)}.")
+    return plain_notes(*sentences, summary.load)
 
 
 def notes_on_untried(summary: Summary) -> list[Note]:
-    """Return what the run did not try, besides the gaps in its grid."""
-    harsher = dict.fromkeys(line for fault in summary.faults for line in fault.untried)
-    limits = " ".join(filter(None, [*summary.scope.limits, summary.coverage.not_applicable()]))
-    return plain_notes(*summary.coverage.sentences(), *harsher, limits)
+    """Return what the run did not try, besides what the page shows in its grid of components and faults."""
+    harsher_faults = dict.fromkeys(sentence for fault in summary.faults for sentence in fault.untried)
+    limits = " ".join(filter(None, [*summary.scope.limits, summary.coverage.describe_inapplicable_tests()]))
+    return plain_notes(*summary.coverage.sentences(), *harsher_faults, limits)
+
+
+def untried_sentences(summary: Summary) -> list[str]:
+    """Return the same for outputs without that grid, which get a sentence in its place."""
+    return list(filter(None, [summary.coverage.describe_gaps(), *(note.text for note in notes_on_untried(summary))]))
 
 
 def notes_on_skipped(summary: Summary) -> Iterator[Note]:
     """Yield what should have run, and did not."""
-    for why, what in summary.not_run.items():
-        quoted = ", ".join(f'"{each}"' for each in what)
+    for why, names in summary.not_run.items():
+        quoted = truncate(", ".join(f'"{name}"' for name in names), MAX_TEXT_LENGTH)
         label = "It is" if why.startswith("turned off: ") else "Reason:"
-        yield Note(
-            f"Not run: {truncate(quoted, MAX_TEXT_LENGTH)}. {label} {truncate(why, MAX_TEXT_LENGTH).rstrip('.')}."
-        )
+        yield Note(f"Not run: {quoted}. {label} {truncate(why, MAX_TEXT_LENGTH).rstrip('.')}.")
     for why, tests in summary.skipped_tests.items():
         yield Note(f"Tests that were skipped or did not count ({why}): {', '.join(tests)}", UNKNOWN)
 
@@ -105,17 +106,12 @@ def notes_on_repeats(summary: Summary) -> list[Note]:
 
 def notes_on_method(summary: Summary) -> list[Note]:
     """Return how the figures were measured."""
-    late = f"In {summary.disturbed} of {summary.rounds} rounds the measuring clients ran late."
-    return plain_notes(
-        *(f"Repeated: {each}" for each in summary.timed_again),
-        f"{late} A round is repeated if they could have missed a breach." if summary.disturbed else "",
-        summary.logins_through and f"Logins were measured through {summary.logins_through}.",
-        summary.rates,
-        summary.sent,
-        " ".join(summary.scope.sizes),
-    )
-
-
-def untried_sentences(summary: Summary) -> list[str]:
-    """Return what was not tried, with a sentence in place of the page's grid."""
-    return list(filter(None, [summary.coverage.gaps(), *(note.text for note in view.notes_on_untried(summary))]))
+    sentences = [f"Repeated: {attempt}" for attempt in summary.timed_again]
+    if summary.disturbed:
+        sentences.append(
+            f"In {summary.disturbed} of {summary.rounds} rounds the measuring clients ran late. "
+            "A round is repeated if they could have missed a breach."
+        )
+    if summary.logins_through:
+        sentences.append(f"Logins were measured through {summary.logins_through}.")
+    return plain_notes(*sentences, summary.rates, summary.sent, " ".join(summary.scope.sizes))
