@@ -1,11 +1,8 @@
-"""Combines shards into one run folder, for `chaosblink combine`.
+"""Writes the folder of a combined run, for `chaosblink combine`. The shards' own folders are not changed.
 
-A shard is a run of some of the experiments, such as one job of a CI pipeline. All shards must have tested the same
-thing by the same promises, and no two may have run the same experiment. Their own folders are not changed.
-
-A promise is a bound that the platform must keep, and a round is one repetition of an experiment. A run's `facts` are
-its run.json, and its `plan` lists its rounds. Conformance tests inject no fault, and count as the experiment
-CONFORMANCE_LABEL.
+A shard is a run of some of the experiments, such as one job of a CI pipeline; `shards` has checked that they belong
+together. A run's `facts` are its run.json, and its `plan` lists its rounds (the repetitions of each experiment).
+Promises are the bounds by which it is judged. Conformance tests count as one experiment, named CONFORMANCE_LABEL.
 """
 
 from __future__ import annotations
@@ -46,9 +43,8 @@ def write_combined(shards: Sequence[Shard], absent: Sequence[str], folder: Path)
     for shard in shards:
         for name in shard.ran:
             _copy_folder(shard.run.folder / name, folder / name)
-    if CONFORMANCE_LABEL in absent or any(
-        shard.conformance for shard in shards
-    ):  # several may have run the same suites
+    if CONFORMANCE_LABEL in absent or any(shard.conformance for shard in shards):
+        # Several shards may have run the same tests.
         merge_tests([shard.run.folder / CONFORMANCE for shard in shards], into=folder / CONFORMANCE)
     if leftover_test_data := [each for shard in shards for each in data_left_behind(shard.run)]:
         text_files.write_text(folder / LEFT_BEHIND, json.dumps(leftover_test_data, indent=1) + "\n")
@@ -72,15 +68,15 @@ def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
 
     A known failure that only some shards list covers only their experiments.
     """
-    every = [circumstances.read(shard.run.folder) for shard in shards]
+    by_shard = [circumstances.read(shard.run.folder) for shard in shards]
     with circumstances.editing(folder) as joined:
-        for shard, own in zip(shards, every, strict=True):
+        for shard, own in zip(shards, by_shard, strict=True):
             name = shard.run.folder.resolve().name
             joined.failures += [replace(each, why=f"{name}: {each.why}") for each in own.failures]
             joined.passed_again += own.passed_again
             joined.was_worse += own.was_worse
             for entry in own.known:
-                is_in_all_shards = all(entry in other.known for other in every)
+                is_in_all_shards = all(entry in other.known for other in by_shard)
                 joined.known.append(entry if is_in_all_shards else _limited_to_shard(entry, shard))
         joined.known = list(dict.fromkeys(joined.known))
 
@@ -127,9 +123,8 @@ def _combined_facts(shards: Sequence[Shard]) -> dict[str, Any]:
     all_facts = [shard.run.facts for shard in shards]
     common = {}
     for key, value in all_facts[0].items():
-        if key in WHAT_WAS_TESTED_KEYS or (
-            key not in _PER_SHARD_KEYS and all(facts.get(key) == value for facts in all_facts)
-        ):
+        all_agree = all(facts.get(key) == value for facts in all_facts)
+        if key in WHAT_WAS_TESTED_KEYS or (all_agree and key not in _PER_SHARD_KEYS):
             common[key] = value
     by_shard = {}
     for number, shard in enumerate(shards, 1):
@@ -160,7 +155,10 @@ def _combined_options(shards: Sequence[Shard]) -> dict[str, Any]:
 
 
 def _merge_tables(tables: Sequence[dict[str, Any]], ignored: Any = None) -> dict[str, Any]:
-    """Return one table with the value on which all agree, or else a flat list of the different values."""
+    """Return one table with the value on which all agree, or else a flat list of the different values.
+
+    The value `ignored` stands for a missing one, and stays only if no table has another.
+    """
     joined = {}
     for key in dict.fromkeys(key for table in tables for key in table):
         values = [table[key] for table in tables if table.get(key, ignored) != ignored]

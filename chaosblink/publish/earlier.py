@@ -5,7 +5,7 @@ a folder that keeps the baseline between CI jobs: each run that passes replaces 
 first run, to find a slow drift.
 
 `own` is always the new run's `Snapshot`: its figures without its recordings. A comparison that fails the run is stored
-in the run's circumstances.json under the id NOT_WORSE, where the exit code and the report find it.
+in the run's circumstances.json under NOT_WORSE_ID, where the exit code and the report find it.
 """
 
 from __future__ import annotations
@@ -41,10 +41,15 @@ _HOW_TO_ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE
 
 @dataclass(frozen=True, slots=True)
 class EarlierRuns:
-    """The earlier runs that the user named. Signed runs in the same folder as the new one are used in any case."""
+    """The earlier runs that the user named. Signed runs in the same folder as the new one are used in any case.
+
+    Before a run, make it with `from_options` and perhaps `with_gate`, and ask for `rounds_needed`. Afterwards, call
+    `with_signed_baseline`, then `fail_if_worse`, and last `store_baseline_and_trend`, which needs the final outcome.
+    """
 
     baseline: Snapshot | None = None
     history: Path | None = None
+    """The file of `--history`, which keeps the trend."""
     gate: Path | None = None
     """The folder of `--gate`, which holds the figures of the last run that passed."""
     first: Snapshot | None = None
@@ -102,24 +107,24 @@ class EarlierRuns:
 
     def store_baseline_and_trend(self, folder: Path, own: Snapshot) -> None:
         """Store baseline and trend in a run's folder, so that its report needs no other folder from now on."""
-        beside = baselines.runs_before(folder, own)
+        sibling_runs = baselines.runs_before(folder, own)
         baseline = self.baseline
         if not baseline and not (folder / BASELINE).exists():
-            baseline = baselines.last_signed_snapshot(beside, own)
+            baseline = baselines.last_signed_snapshot(sibling_runs, own)
         if baseline:
             snapshot.write(folder / BASELINE, baseline)
-        self._write_trend(folder, own, baseline, beside)
+        self._write_trend(folder, own, baseline, sibling_runs)
         if self.gate and decide(folder).code == 0:  # the exit code: this run has passed
             self.gate.mkdir(exist_ok=True)
             snapshot.write(self.gate / FIRST_FIGURES, signoff_gate.with_new_figures(self.first or own, own))
             snapshot.write(self.gate / FIGURES, own)
             click.echo(f"This run is the {'new' if self.baseline else 'first'} baseline in {self.gate}.")
 
-    def _write_trend(self, folder: Path, own: Snapshot, baseline: Snapshot | None, beside: list[Path]) -> None:
+    def _write_trend(self, folder: Path, own: Snapshot, baseline: Snapshot | None, sibling_runs: list[Path]) -> None:
         """Merge the trends of the runs beside this one with the history file, and add this run to both."""
         own_entry = trend.entry_of(own)
         entries = [trend.entry_of(baseline)] if baseline else []
-        for run in [folder, *beside[: trend.MAX_RUNS]]:
+        for run in [folder, *sibling_runs[: trend.MAX_RUNS]]:
             with baselines.skipped_on_error():
                 entries += trend.read(run / TREND)
         if self.history:
@@ -133,9 +138,10 @@ class EarlierRuns:
         if not self.baseline:
             return
         compared = compare(self.baseline, with_baseline_outage_rule(self.baseline, own, folder))
-        regression = (
-            comparison_answer.describe_regressions(compared) if compared.changes_with(WORSE) else self._drift(own)
-        )
+        if compared.changes_with(WORSE):
+            regression = comparison_answer.describe_regressions(compared)
+        else:
+            regression = self._describe_drift(own)
         if regression:
             why = regression + (f" {_HOW_TO_ACCEPT}" if self.gate else "")
             circumstances.add_failure(folder, RunFailure(NOT_WORSE_ID, _NOT_WORSE_SENTENCE, why, verdict="fail"))
@@ -148,12 +154,12 @@ class EarlierRuns:
             stored.was_worse += [
                 each.why for each in stored.failures if (each.id, each.verdict) == (NOT_WORSE_ID, FAIL)
             ]
-        if why := self._doubt(folder, compared):
+        if why := self._describe_doubt(folder, compared):
             circumstances.add_failure(folder, RunFailure(NOT_WORSE_ID, _NOT_WORSE_SENTENCE, why, code=2))
         else:
             circumstances.remove_failure(folder, NOT_WORSE_ID)
 
-    def _doubt(self, folder: Path, compared: Comparison) -> str:
+    def _describe_doubt(self, folder: Path, compared: Comparison) -> str:
         """Say why a regression may have been missed, and what to do; empty if it would have shown."""
         known = decide(folder).known
         if self.gate:
@@ -171,7 +177,7 @@ class EarlierRuns:
         )
         return f"{doubt.reason} {doubt.step}" if doubt else ""
 
-    def _drift(self, own: Snapshot) -> str:
+    def _describe_drift(self, own: Snapshot) -> str:
         """Say what has grown worse in small steps; empty if nothing has."""
         if not self.first or not self.baseline:
             return ""

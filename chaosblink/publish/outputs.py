@@ -74,14 +74,12 @@ def print_run_summary(run: Path) -> None:
     if not (run / SUMMARY).exists():
         write_report(run)
     print_summary(read_summary(run))
-    for each in suggest_acceptances(decide(run)):
-        more = (
-            [f"# The report has {len(each.lines) - _MAX_SUGGESTED_LINES} more."]
-            if each.lines[_MAX_SUGGESTED_LINES:]
-            else []
-        )
-        sentence = textwrap.fill(each.sentence, PIPE_WIDTH, break_long_words=False, break_on_hyphens=False)
-        click.echo("\n".join(["", sentence, *each.lines[:_MAX_SUGGESTED_LINES], *more]))
+    for suggestion in suggest_acceptances(decide(run)):
+        sentence = textwrap.fill(suggestion.sentence, PIPE_WIDTH, break_long_words=False, break_on_hyphens=False)
+        lines = suggestion.lines[:_MAX_SUGGESTED_LINES]
+        if more := len(suggestion.lines) - len(lines):
+            lines.append(f"# The report has {more} more.")
+        click.echo("\n".join(["", sentence, *lines]))
 
 
 def write_report(run: Path, earlier: EarlierRuns | None = None, decision: Decision | None = None) -> Path:
@@ -97,7 +95,8 @@ def write_report(run: Path, earlier: EarlierRuns | None = None, decision: Decisi
 
 def _write_outputs(run: Run, earlier: EarlierRuns | None = None, decision: Decision | None = None) -> Path:
     """Write every output. `decision` is that of a signature, which the page then shows."""
-    folder, missing = run.folder, [*run.problems.values()]
+    folder = run.folder
+    missing = [*run.problems.values()]  # what is wrong with the folder's files; `verdicts_of` adds to it
 
     # 1. Gather the judgement's result.
     verdicts = verdicts_of(folder, missing)
@@ -129,14 +128,13 @@ def _write_outputs(run: Run, earlier: EarlierRuns | None = None, decision: Decis
         answer = answer_for_report(folder, compared)
         summary = with_comparison(summary, compared, answer)
     summary_file.write(folder, summary)
-    text_files.write_text(
-        folder / SUMMARY_MARKDOWN, "\n".join(summary_markdown(summary, conditions.preflight_warnings(run))) + "\n"
-    )
+    markdown_lines = summary_markdown(summary, conditions.preflight_warnings(run))
+    text_files.write_text(folder / SUMMARY_MARKDOWN, "\n".join(markdown_lines) + "\n")
     return write_page(
         folder,
         "report.html.j2",
         **_detail_values(judged, outcome),
-        view=view,
+        view=view,  # the templates call the functions of `view`, `fault_view` and `comparison_view`
         fault_view=fault_view,
         summary=summary,
         headline=headline_facts(summary),
@@ -156,11 +154,11 @@ def _detail_values(judged: JudgedRun, outcome: Outcome) -> TemplateValues:
     recoveries = [one.recovery for experiment in experiments for one in experiment.rounds if one.recovery]
     return {
         "folder": run.folder.resolve().name,
-        "own_words": conditions.platform_phrases(run),
+        "platform_phrases": conditions.platform_phrases(run),
         "warnings": conditions.preflight_warnings(run),
         "folds": promise_folds(outcome.verdicts, {experiment.name: experiment.title for experiment in experiments}),
         "experiments": [experiment_view(experiment, verdicts) for experiment in experiments],
-        "bracket": max((stage.bracket_ms for recovery in recoveries for stage in recovery.stages), default=0),
+        "slowest_poll_ms": max((stage.bracket_ms for recovery in recoveries for stage in recovery.stages), default=0),
         "bounds": conditions.configured_bound_rows(run),
         "conditions": conditions.condition_tables(run),
         "commands": conditions.repeat_commands(run),

@@ -3,7 +3,7 @@
 A shard is a run of some of the experiments, such as one job of a CI pipeline. All shards must have tested the same
 thing by the same promises (the bounds that the platform must keep), and no two may have run the same experiment.
 
-A run's `facts` are its run.json, and its `plan` lists its rounds. Conformance tests count as the experiment SUITES.
+A run's `facts` are its run.json, and its `plan` lists its rounds. Conformance tests count as one more experiment.
 """
 
 from __future__ import annotations
@@ -94,7 +94,8 @@ def _read_shard(folder: Path) -> Shard:
         if not has_plain_names or place.parent != Path(entry["experiment"]):
             raise PlatformError(f"{folder / PLAN} names a round outside its experiment's folder, {place}; {remedy}")
     conformance = [key.partition("/")[2] for key in keys_in(folder / CONFORMANCE)]
-    if not conformance and ((folder / CONFORMANCE).exists() or not run.experiments):
+    was_to_run_tests = (folder / CONFORMANCE).exists() or not run.experiments
+    if was_to_run_tests and not conformance:
         raise PlatformError(f"{folder} ended before it had a result; {remedy}")
     raise_if_evidence_lost(folder)
     return Shard(run, [each.name for each in run.experiments if each.rounds], conformance)
@@ -126,6 +127,7 @@ def what_was_tested(run: Run) -> dict[str, str]:
 
 
 def stored_promises_of(run: Run, file: str = PROMISES) -> list[promises.Promise]:
+    """Return the run's own promises or, from ASKED_PROMISES, those that `report --promises` has judged it by."""
     return promises.read(run.folder / file) if (run.folder / file).exists() else []
 
 

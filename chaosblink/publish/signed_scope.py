@@ -1,7 +1,7 @@
 """Works out the scope of a signature: what the run tested, in how many rounds (repetitions), and under which load.
 
 The scope is signed with the decision, so that `chaosblink verify` can later require any of it. A verdict is the result
-of one promise (an assertion) in one experiment. Conformance tests count as the experiment SUITES.
+of one promise (an assertion) in one experiment. Conformance tests count as one more experiment.
 """
 
 from __future__ import annotations

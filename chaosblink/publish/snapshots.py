@@ -3,9 +3,7 @@
 `recording.snapshot` defines the record. It is made here, because it also holds words of the report.
 
 A promise is a bound that the platform must keep, and its checker measures it in each round (repetition) of an
-experiment. A run's `facts` are its run.json, which `flatten_json` flattens into dotted names. Its headline is its
-overall verdict, such as KEPT. A rule is a conformance check of the servers' settings, applied before and after each
-fault.
+experiment. A run's `facts` are its run.json. A rule is a check of the servers' settings before and after each fault.
 """
 
 from __future__ import annotations
@@ -48,34 +46,8 @@ def take_snapshot(
 def snapshot_without_verdict(
     run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures], faults: dict[str, FaultRow]
 ) -> Snapshot:
-    """Return the snapshot without the run's headline, which a comparison of this snapshot may change."""
-    used = run_promises.promises_in_force(run.folder)
-    sampled = {promise.id for promise in used if get_checker(promise.checker).sampled}
-    data_promises = {
-        promise.id
-        for promise in (*used, *run_promises.replaced_promises(run.folder))
-        if finds_data_damage(promise.checker)
-    }
-    outage_promises = {promise.id for promise in used if _measures_outage(promise.checker)}
-    # These experiments count requests that were held up as an outage. Earlier releases counted only failed ones.
-    counting_held = {
-        each.name for each in experiments if any(one.recorded.rules.counts_held_requests for one in each.rounds)
-    }
-    figures = {
-        verdict.key: Figure(
-            verdict.experiment,
-            promise_sentence(verdict),
-            verdict.unit,
-            verdict.bound,
-            verdict.verdict,
-            rounds=[*verdict.measured.rounds],
-            sampled=verdict.promise in sampled,
-            about_data=verdict.promise in data_promises,
-            outage_rule=WITH_HELD if verdict.promise in outage_promises and verdict.experiment in counting_held else "",
-        )
-        for verdict in verdicts
-        if verdict.verdict != NOT_RUN
-    }
+    """Return the snapshot without the verdict on the whole run, which comparing this snapshot may still change."""
+    figures = _figures_by_promise(run, verdicts, experiments)
     return Snapshot(
         name=run.folder.resolve().name,
         wall=json_as_text(run.facts.get("wall")),
@@ -95,6 +67,36 @@ def snapshot_without_verdict(
         capacity=_median(each.get("capacity") for each in recorded_rates(run)),
         rules=_rule_statuses(experiments),
     )
+
+
+def _figures_by_promise(
+    run: Run, verdicts: list[Verdict], experiments: Sequence[ExperimentFigures]
+) -> dict[str, Figure]:
+    """Return what each promise that was run has measured, by `experiment/promise`."""
+    in_force = run_promises.promises_in_force(run.folder)
+    with_replaced = [*in_force, *run_promises.replaced_promises(run.folder)]
+    sampled = {promise.id for promise in in_force if get_checker(promise.checker).sampled}  # runs are compared by these
+    data_promises = {promise.id for promise in with_replaced if finds_data_damage(promise.checker)}
+    outage_promises = {promise.id for promise in in_force if _measures_outage(promise.checker)}
+    # These experiments count requests that were held up as an outage. Earlier releases counted only failed ones.
+    counting_held = {
+        each.name for each in experiments if any(one.recorded.rules.counts_held_requests for one in each.rounds)
+    }
+    return {
+        verdict.key: Figure(
+            verdict.experiment,
+            promise_sentence(verdict),
+            verdict.unit,
+            verdict.bound,
+            verdict.verdict,
+            rounds=[*verdict.measured.rounds],
+            sampled=verdict.promise in sampled,
+            about_data=verdict.promise in data_promises,
+            outage_rule=WITH_HELD if verdict.promise in outage_promises and verdict.experiment in counting_held else "",
+        )
+        for verdict in verdicts
+        if verdict.verdict != NOT_RUN
+    }
 
 
 def _rule_statuses(experiments: Sequence[ExperimentFigures]) -> dict[str, str]:

@@ -1,7 +1,7 @@
 """Compares a run with the baseline that is stored in its folder, and puts the result into its summary.
 
 The baseline is an earlier run, and a `Snapshot` has a run's figures. `earlier` has stored the baseline and, if the
-comparison failed the run, a failure with the id NOT_WORSE in circumstances.json. This module only reads both.
+comparison failed the run, a failure with the id NOT_WORSE_ID in circumstances.json. This module only reads both.
 """
 
 from __future__ import annotations

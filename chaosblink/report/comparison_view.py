@@ -1,7 +1,7 @@
 """Words the figures that differ between two runs, worst first, for the page, the terminal and summary.md.
 
 A promise is a bound that the platform must keep. A `Figure` is one promise's value in every round (repetition) of one
-experiment, and `known` lists the values that could be measured. `signoff.comparison` has already given each figure a
+experiment, and `measured_values` omits the rounds without one. `signoff.comparison` has already given each figure a
 `Change`, with a word such as `worse` or `too few rounds` and, as `ranked`, the result of its rank test.
 `comparison_answer` words the answer that stands above these rows.
 """
@@ -130,33 +130,40 @@ def _experiment_row(compared: Comparison, experiment: str, change: Change) -> Ch
 
 
 def _figure_row(compared: Comparison, change: Change) -> ChangeRow:
-    """Return a change's row, with the figures and the statistics if it has any."""
-    old, new, test = change.old, change.new, change.ranked
+    """Return a change's row, with the figures and the statistics if both runs have them."""
+    old, new = change.old, change.new
     figure = new or old
     if not figure:  # a condition of the runs has changed, such as their rates
-        return ChangeRow(
-            change.word, change.key, _experiment_title(compared, _WHOLE_RUN), f"The {change.key}", change.why
-        )
-    why = "" if change.word == NEWLY_BROKEN else change.why  # the word says it all
+        whole_run = _experiment_title(compared, _WHOLE_RUN)
+        return ChangeRow(change.word, change.key, fault=whole_run, sentence=f"The {change.key}", why=change.why)
     row = ChangeRow(
-        _shown_word(change), change.key, _experiment_title(compared, figure.experiment), figure.sentence, why
+        word=_shown_word(change),
+        key=change.key,
+        fault=_experiment_title(compared, figure.experiment),
+        sentence=figure.sentence,
+        why="" if change.word == NEWLY_BROKEN else change.why,  # that word says it all
     )
-    if not old or not new:
+    if not old or not new or not (old.measured_values or new.measured_values):
         return row
-    if not old.measured_values and not new.measured_values:
-        return row
-    row = replace(
-        row, worst=f"{_worst_text(old)} → {_worst_text(new)}", median=f"{_median_text(old)} → {_median_text(new)}"
-    )
     is_count = not figure.unit.startswith(("ms", "%"))
-    if is_count:
-        row = replace(row, counted=figure.unit)
+    return replace(
+        row,
+        worst=f"{_worst_text(old)} → {_worst_text(new)}",
+        median=f"{_median_text(old)} → {_median_text(new)}",
+        counted=figure.unit if is_count else "",
+        statistics=_describe_rank_test(change, old, new),
+    )
+
+
+def _describe_rank_test(change: Change, old: Figure, new: Figure) -> str:
+    """Word the result of the rank test; empty if the figure was not tested."""
+    test = change.ranked
     if not test or change.p is None:
-        return row
-    shift = f"{'-' if test.shift < 0 else '+'}{format_value(abs(test.shift), figure)}"
+        return ""
+    shift = f"{'-' if test.shift < 0 else '+'}{format_value(abs(test.shift), new)}"
     p = "< 0.001" if change.p < 0.001 else f"{change.p:.3f}"
     rounds = f"{counted(len(old.measured_values), 'round')} before, {len(new.measured_values)} now"
-    return replace(row, statistics=f"{rounds}: shift {shift} (p {p}, Cliff's delta {test.delta:+.2f})")
+    return f"{rounds}: shift {shift} (p {p}, Cliff's delta {test.delta:+.2f})"
 
 
 def format_value(value: float | None, figure: Figure) -> str:

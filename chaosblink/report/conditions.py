@@ -1,11 +1,8 @@
-"""Words the conditions of a run for the report: versions, options, machine, load, and the commands that repeat it.
+"""Words the conditions of a run for the report: versions, options, machine, and the commands that repeat it.
 
-All of it comes from run.json (`run.facts`), plan.json (`run.plan`) and the settings of the rounds, in which any key may
-be missing. A round is one injection of a fault, and a combined run consists of shards that ran separately.
-
-The platform is the system under test. A stand-in is a substitute that ran in place of one of its real products. A store
-is one replicated database, and a path is one measuring client. A promise is an assertion about an experiment; it is
-"not timed" if the test machine was too slow to judge its time limit.
+All of it comes from run.json (`run.facts`), plan.json (`run.plan`) and the settings of the rounds (the repetitions of
+each experiment), in which any key may be missing. The platform is the system under test, and a stand-in is a substitute
+that ran in place of one of its real products.
 """
 
 from __future__ import annotations
@@ -21,7 +18,7 @@ from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.run_facts import WORDS, RunFacts
 from chaosblink.recording.snapshot import NO_VERSION
 from chaosblink.report.json_text import NOT_RECORDED, NamedTexts, flatten_json, json_as_text
-from chaosblink.report.wording import component_class
+from chaosblink.report.wording import component_class, component_of_store
 from chaosblink.system import text_files
 
 _TABLE_TITLES = {
@@ -74,13 +71,12 @@ def deployed_versions(run: Run) -> dict[str, str]:
 
 
 def store_versions(run: Run) -> list[str]:
-    """Return the versions of the stores and of Kubernetes, each with its product's name, as in `PostgreSQL 15.18`."""
-    # A store's name begins with its component.
-    stores = {store.partition("-")[0] for recorded in _all_rounds(run) for store in recorded.stores("all")}
+    """Return the versions of the databases and of Kubernetes with their names, as in `PostgreSQL 15.18`."""
+    databases = {component_of_store(store) for recorded in _all_rounds(run) for store in recorded.stores("all")}
     named = []
     for component, version in deployed_versions(run).items():
         match = _VERSION.match(version)
-        if match and component in (*stores, "kubernetes"):
+        if match and component in (*databases, "kubernetes"):
             title = component_class(component).title or component.capitalize()
             named.append(match[0] if match["product"] else f"{title} {match[0]}")
     return named
@@ -156,10 +152,9 @@ def configured_bound_rows(run: Run) -> list[list[Any]]:
             continue
         for component, bound in by_component.items():
             if isinstance(bound, dict):
-                inputs = (
-                    ", ".join(f"{name} = {value}" for name, value in flatten_json(bound.get("inputs"))) or NOT_RECORDED
-                )
-                rows[component, str(bound)] = [component, bound.get("ms"), json_as_text(bound.get("formula")), inputs]
+                formula = json_as_text(bound.get("formula"))
+                inputs = ", ".join(f"{name} = {value}" for name, value in flatten_json(bound.get("inputs")))
+                rows[component, str(bound)] = [component, bound.get("ms"), formula, inputs or NOT_RECORDED]
     return list(rows.values())
 
 

@@ -104,15 +104,16 @@ def _round_in_full(figures: RoundFigures) -> TemplateValues:
     """Read a round's recordings again, and draw them over time. Without a t0, there are no graphs."""
     recorded = since_first_success(load(figures.recorded.folder))
     values = {"round": figures.name, "errors": figures.errors, "redundant": figures.redundant_ms is not None}
-    if (window := time_axis_of(recorded, figures.redundant_ms)) is None:
+    if (axis := time_axis_of(recorded, figures.redundant_ms)) is None:
         return values | {"graphs": []}
+    # These clients get a graph of their own: those that the experiment is about, and the logins.
     in_focus = [path.path for path in figures.paths if path.focus or path.path == LOGIN_PATH]
     graphs = [
-        chart_round.downtime_graph(recorded, window, in_focus),
-        *(latency_graph(recorded, window, path) for path in in_focus),
-        offered.requests_graph(recorded, window),
-        *(draw(recorded, window) for draw in plugins.load_all("charts").values()),
-        chart_round.cpu_graph(recorded, window),
-        chart_round.slowness_graph(recorded, window),
+        chart_round.downtime_graph(recorded, axis, in_focus),
+        *(latency_graph(recorded, axis, path) for path in in_focus),
+        offered.requests_graph(recorded, axis),
+        *(draw(recorded, axis) for draw in plugins.load_all("charts").values()),
+        chart_round.cpu_graph(recorded, axis),
+        chart_round.slowness_graph(recorded, axis),
     ]
     return values | {"graphs": list(filter(None, graphs))}

@@ -81,7 +81,7 @@ class LoadSearch:
     @property
     def highest(self) -> float:
         """The highest load at which every promise was kept; 0 if there was none."""
-        return max((each.load for each in self.steps if each.verdict == KEPT), default=0)
+        return max((each.load for each in self.steps if each.verdict == PASS), default=0)
 
     @property
     def breaks_at(self) -> float:
@@ -97,14 +97,14 @@ class LoadSearch:
         """Yield the answer."""
         yield f"The platform serves {self.capacity:.0f} requests a second."
         if self.highest:
-            longest = max(each.recovery_s or 0 for each in self.steps if each.verdict == KEPT)
+            longest = max(each.recovery_s or 0 for each in self.steps if each.verdict == PASS)
             how = f"recovers within {longest:g} s" if longest else "keeps every promise"
             yield f"In {self.experiment}, it {how} at up to {self.highest:g}."
         else:
             yield f"In {self.experiment}, no load was seen to keep every promise."
         loads_by_failure: dict[str, list[str]] = {}
         for step in sorted(self.steps, key=lambda each: each.load):
-            if step.verdict != KEPT:
+            if step.verdict != PASS:
                 loads_by_failure.setdefault(step.failure, []).append(f"{step.load:g}")
         for failure, loads in loads_by_failure.items():
             yield f"At {' and '.join(loads)}, {failure}."

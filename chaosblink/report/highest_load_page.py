@@ -27,8 +27,7 @@ _STYLE_BY_VERDICT = {
 _NOT_RECOVERED_STYLE = Style("fail", shape="triangle")
 _PROMISED_TIME_STYLE = Style("ink", "4 3")
 """The chart's mark for a step that did not recover, and its dashed line for the promised time."""
-_PLOT_HEIGHT, _LEFT_MARGIN = 220, 44
-"""The chart's size, in SVG units."""
+_PLOT_HEIGHT_PX, _LEFT_MARGIN_PX = 220, 44
 
 
 def write_search(folder: Path, search: LoadSearch) -> Path:
@@ -44,30 +43,30 @@ def _recovery_graph(search: LoadSearch) -> Graph:
     """Return the chart of the recovery time against the load. Steps that never recovered stand at its top."""
     steps = sorted((each for each in search.steps if each.injected), key=lambda each: each.load)
     timed = [(each.load, each.recovery_s, each.verdict) for each in steps if each.recovery_s is not None]
-    never = [each.load for each in steps if each.recovery_s is None]
-    promised = max((each.promised_s or 0 for each in search.steps), default=0)
-    longest = 1.2 * max(1, promised, *(seconds for _, seconds, _ in timed))  # with room above the marks
-    looks = {VERDICT_WORDS[verdict]: _STYLE_BY_VERDICT[verdict] for _, _, verdict in timed}
-    if never:
-        looks["did not recover"] = _NOT_RECOVERED_STYLE
-    if promised:
-        looks[f"promised: {promised:g} s"] = _PROMISED_TIME_STYLE
+    unrecovered_loads = [each.load for each in steps if each.recovery_s is None]
+    promised_s = max((each.promised_s or 0 for each in search.steps), default=0)
+    highest_s = 1.2 * max(1, promised_s, *(seconds for _, seconds, _ in timed))  # with room above the marks
+    styles = {VERDICT_WORDS[verdict]: _STYLE_BY_VERDICT[verdict] for _, _, verdict in timed}
+    if unrecovered_loads:
+        styles["did not recover"] = _NOT_RECOVERED_STYLE
+    if promised_s:
+        styles[f"promised: {promised_s:g} s"] = _PROMISED_TIME_STYLE
 
     def draw(canvas: Canvas) -> None:
-        canvas.legend(looks)
-        top, bottom = canvas.reserve_height(_PLOT_HEIGHT)
-        tick_s = tick_step(longest, 4)
-        axis_end_s = tick_s * math.ceil(longest / tick_s)
-        x = Scale(0, search.capacity, _LEFT_MARGIN, canvas.right)
+        canvas.legend(styles)
+        top, bottom = canvas.reserve_height(_PLOT_HEIGHT_PX)
+        tick_s = tick_step(highest_s, 4)
+        axis_end_s = tick_s * math.ceil(highest_s / tick_s)
+        x = Scale(0, search.capacity, _LEFT_MARGIN_PX, canvas.right)
         y = Scale(0, axis_end_s, bottom, top)
         canvas.y_axis(y, x.start)
         canvas.x_axis(x, "requests a second, up to the capacity")
-        if promised:
-            canvas.line([(x.start, y(promised)), (x.end, y(promised))], _PROMISED_TIME_STYLE, 1.5)
+        if promised_s:
+            canvas.line([(x.start, y(promised_s)), (x.end, y(promised_s))], _PROMISED_TIME_STYLE, 1.5)
         canvas.line([(x(load), y(seconds)) for load, seconds, _ in timed], Style("muted"))
         for load, seconds, verdict in timed:
             canvas.marks([(x(load), y(seconds))], _STYLE_BY_VERDICT[verdict])
-        canvas.marks([(x(load), top) for load in never], _NOT_RECOVERED_STYLE)
+        canvas.marks([(x(load), top) for load in unrecovered_loads], _NOT_RECOVERED_STYLE)
 
     note = "Seconds without logins or without a path of your application, in the worst round."
     return render_graph("Recovery time against the load", " ".join(search.sentences()), draw, note)

@@ -21,7 +21,7 @@ BIN_S = 2
 _STYLES = {"offered": Style("ink", "4 3"), "sent": Style("line2", "2 2"), "served": Style("ok")}
 
 
-def requests_graph(recorded: Round, view: TimeAxis) -> Graph | None:
+def requests_graph(recorded: Round, axis: TimeAxis) -> Graph | None:
     """Draw the requests a second of Locust and of the user's paths; None if the round has neither."""
     clients = [
         client for path, client in recorded.clients.items() if path == LOCUST_PATH or path.startswith(USER_PATH_PREFIX)
@@ -29,22 +29,25 @@ def requests_graph(recorded: Round, view: TimeAxis) -> Graph | None:
     operations = [op for client in clients for op in client.operations]
     if not operations:
         return None
-    bin_middles = [(index + 0.5) * BIN_S for index in range(int(view.start / BIN_S), int(view.end / BIN_S))]
+    bin_middles = [(index + 0.5) * BIN_S for index in range(int(axis.start / BIN_S), int(axis.end / BIN_S))]
     served_at = [op.end for op in operations if op.outcome == "ok"]
     curves = {
-        "offered": _offered_per_second(recorded, operations, bin_middles, view.t0),
-        "served": _count_per_second(served_at, view.t0),
+        "offered": _offered_per_second(recorded, operations, bin_middles, axis.t0),
+        "served": _count_per_second(served_at, axis.t0),
     }
     note = "Requests a second. A request is served if it succeeds within its limit."
     if recorded.arrivals:
-        curves["sent"] = _count_per_second((op.start for op in operations), view.t0)
+        curves["sent"] = _count_per_second((op.start for op in operations), axis.t0)
         note += " A login that fails sends fewer requests than were offered, and its retries send more."
 
     rows = [{"at": at, "name": name, "rate": curve.get(at, 0)} for name, curve in curves.items() for at in bin_middles]
-    looks = {name: _STYLES[name] for name in curves}
+    styles = {name: _STYLES[name] for name in curves}
     summary = f"{len(served_at):,} of {len(operations):,} requests were served"
     return render_graph(
-        "Offered and served requests", summary, lambda canvas: draw_time_series(canvas, view, rows, "rate", looks), note
+        "Offered and served requests",
+        summary,
+        lambda canvas: draw_time_series(canvas, axis, rows, "rate", styles),
+        note,
     )
 
 

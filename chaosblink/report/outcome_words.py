@@ -43,8 +43,9 @@ def headline_sentence(outcome: Outcome) -> str:
         text += ", and a time is above its ceiling"
     if outcome.known:
         text += f"; {counted(len(outcome.known), 'known failure')}"
-    if compared := [each.verdict for each in grounds.failures if each.id == NOT_WORSE_ID]:
-        text += "; worse than the baseline" if FAIL in compared else "; cannot tell if it is worse than the baseline"
+    # `grounds.failures` are those of the run as a whole, such as its comparison with a baseline.
+    if comparisons := [each.verdict for each in grounds.failures if each.id == NOT_WORSE_ID]:
+        text += "; worse than the baseline" if FAIL in comparisons else "; cannot tell if it is worse than the baseline"
     others = [each.sentence for each in grounds.failures if each.id not in (RUN_IS_JUDGED_ID, NOT_WORSE_ID)]
     if unmet := [sentence[:1].lower() + sentence[1:] for sentence in others]:
         text += f"; not met: {join_names(list(dict.fromkeys(unmet)))}"
@@ -56,32 +57,40 @@ def count_verdicts(verdicts: list[Verdict], left_out: Collection[str] = ()) -> s
     if all(each.verdict in (NOT_RUN, NOT_TIMED) for each in verdicts):
         return "nothing was judged"
     conformance = [each for each in verdicts if each.is_conformance]
-    failover = [each for each in verdicts if not each.is_conformance and each.component == OWN_TESTS_LABEL]
+    own_tests = [each for each in verdicts if not each.is_conformance and each.component == OWN_TESTS_LABEL]
     promises = [each for each in verdicts if not each.is_conformance and each.component != OWN_TESTS_LABEL]
     parts = [_count_promises(promises, left_out)] if promises else []
     parts += [_count_tests(conformance, "conformance tests")] if conformance else []
-    parts += [_count_tests(failover, "failover tests")] if failover else []
+    parts += [_count_tests(own_tests, "failover tests")] if own_tests else []
     return "; ".join(parts)
 
 
 def _count_tests(tests: list[Verdict], noun: str) -> str:
     """Count the tests, except those that do not apply. One that confirms a defect has neither passed nor failed."""
-    by_word, words = Counter(map(displayed_verdict, tests)), VERDICT_WORDS | {FAIL: "failed"}
-    judged = sum(by_word[word] for word in (PASS, *NOT_KEPT))
-    others = [f"{by_word[word]} {words[word]}" for word in NOT_KEPT if by_word[word]]
-    others += [f"{by_word[NOT_RUN]} more not run"] if by_word[NOT_RUN] else []
-    others += [f"{by_word[KNOWN_DEFECT]} more confirmed a known defect"] if by_word[KNOWN_DEFECT] else []
-    return ", ".join([f"{by_word[PASS]} of {judged} {noun} passed", *others])
+    counts = Counter(map(displayed_verdict, tests))
+    words = VERDICT_WORDS | {FAIL: "failed"}
+    judged = sum(counts[result] for result in (PASS, *NOT_KEPT))
+    clauses = [f"{counts[PASS]} of {judged} {noun} passed"]
+    clauses += [f"{counts[result]} {words[result]}" for result in NOT_KEPT if counts[result]]
+    if counts[NOT_RUN]:
+        clauses.append(f"{counts[NOT_RUN]} more not run")
+    if counts[KNOWN_DEFECT]:
+        clauses.append(f"{counts[KNOWN_DEFECT]} more confirmed a known defect")
+    return ", ".join(clauses)
 
 
 def _count_promises(verdicts: list[Verdict], left_out: Collection[str]) -> str:
-    by_word = Counter(each.verdict for each in verdicts)
-    others = [f"{by_word[word]} {VERDICT_WORDS[word]}" for word in NOT_KEPT if by_word[word]]
-    if by_word[NOT_RUN]:
-        untested = sum(each.verdict == NOT_RUN and each.experiment not in left_out for each in verdicts)
-        both = [counted(count, noun) for noun, count in (("fault", len(left_out)), ("promise", untested)) if count]
-        others.append(f"{' and '.join(both)} not run" if left_out else f"{untested} more not run")
-    return ", ".join([f"{by_word[PASS]} of {len(verdicts) - by_word[NOT_RUN]} promises kept", *others])
+    counts = Counter(each.verdict for each in verdicts)
+    clauses = [f"{counts[PASS]} of {len(verdicts) - counts[NOT_RUN]} promises kept"]
+    clauses += [f"{counts[result]} {VERDICT_WORDS[result]}" for result in NOT_KEPT if counts[result]]
+    if counts[NOT_RUN] and left_out:
+        not_run = counted(len(left_out), "fault")
+        if other_promises := sum(each.verdict == NOT_RUN and each.experiment not in left_out for each in verdicts):
+            not_run += f" and {counted(other_promises, 'promise')}"
+        clauses.append(f"{not_run} not run")
+    elif counts[NOT_RUN]:
+        clauses.append(f"{counts[NOT_RUN]} more not run")
+    return ", ".join(clauses)
 
 
 def excuses_by_promise(outcome: Outcome) -> dict[str, str]:
@@ -99,6 +108,7 @@ def waivers_for_known_failures(outcome: Outcome) -> dict[str, Waiver]:
 
 
 def _waiver(key: str, match: Match) -> Waiver:
+    """Narrow the entry of `--known` that matches a failure to that one promise, with the ceiling that applied."""
     ceiling = "" if match.entry.ceiling is None else format_amount(match.compared.limit, match.compared.unit)
     return replace(match.entry.waivers[0], promise=key, ceiling=ceiling)
 
@@ -150,23 +160,28 @@ def _about_second_chances(grounds: Grounds) -> Iterator[str]:
 
 def _about_weak_ceilings(grounds: Grounds) -> Iterator[str]:
     """Name the entries of `--known` that would let a failure get worse unnoticed."""
-    unlimited, slow = [], []
-    for verdict in (each for each in grounds.verdicts if each.unit and each.verdict not in (UNKNOWN, NOT_RUN)):
-        ceilings, harm = [entry.ceiling for entry in entries_about(verdict, grounds.entries)], verdict.measured.harm
+    unlimited = []
+    limited_by_count = []
+    with_figures = [each for each in grounds.verdicts if each.unit and each.verdict not in (UNKNOWN, NOT_RUN)]
+    for verdict in with_figures:
+        ceilings = [entry.ceiling for entry in entries_about(verdict, grounds.entries)]
         if None in ceilings:
             unlimited.append(verdict.key)
-        if counts_clients(verdict) and harm and harm.ms and any(each and not is_duration(each) for each in ceilings):
-            slow.append(verdict.key)
+        # The figure is a number of slow clients, and we also know how slow they were, which a count does not limit.
+        could_use_a_time = counts_clients(verdict) and verdict.measured.harm and verdict.measured.harm.ms
+        if could_use_a_time and any(ceiling and not is_duration(ceiling) for ceiling in ceilings):
+            limited_by_count.append(verdict.key)
     if unlimited:
         yield f"Warning: without a ceiling, these known failures pass however bad they get: {join_names(unlimited)}."
-    if slow:
+    if limited_by_count:
         yield (
             "Warning: a count of clients passes however slow they get. "
-            f"Use a time as the ceiling of {join_names(slow)}."
+            f"Use a time as the ceiling of {join_names(limited_by_count)}."
         )
 
 
 def _about_let_pass(outcome: Outcome) -> Iterator[str]:
+    """Yield a sentence for each excuse, and then one on what fails the run all the same."""
     excused = excuses_by_promise(outcome)
     for why in dict.fromkeys(excused.values()):
         yield f"{why}, so this does not fail the run: {', '.join(key for key in excused if excused[key] == why)}."
@@ -192,7 +207,7 @@ def advice_if_not_timed(run: Run, verdicts: list[Verdict]) -> str:
     """Return what to do about the promises that were not timed."""
     if run.plan.get("stopped"):
         return "Next, leave out parts of the platform, end other programs, or use a faster machine."
-    not_timed = [verdict for verdict in verdicts if verdict.verdict == "not timed"]
+    not_timed = [verdict for verdict in verdicts if verdict.verdict == NOT_TIMED]
     again = list(dict.fromkeys(verdict.experiment for verdict in not_timed))
     step = f"To time the rest, run {join_names(again)} again with more CPU to spare, or with a lower load"
     step += "; a slow or full machine can hide a real delay."

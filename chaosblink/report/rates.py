@@ -35,7 +35,7 @@ def load_parameters(run: Run) -> dict[str, str]:
 
 
 def _parameters_of_shard(recorded: dict[str, Any]) -> dict[str, Any]:
-    """Return each path's interval, Locust's load and the probers' pace, from one `rates_summary` of run.json."""
+    """Return each path's interval, Locust's load and the probers' pace, from one `rates` of run.json."""
     paths = {name: f"every {path.get('interval_ms')} ms" for name, path in (recorded.get("paths") or {}).items()}
     pace = f"lowered to {recorded.get('pace')}" if recorded.get("changes") else recorded.get("pace")
     offered = recorded.get("offered")
@@ -53,16 +53,17 @@ def _parameters_of_shard(recorded: dict[str, Any]) -> dict[str, Any]:
 
 
 def recorded_rates(run: Run) -> list[dict[str, Any]]:
-    """Return the `rates_summary` of run.json, and those of each shard."""
+    """Return the `rates` of run.json, and those of each shard."""
     return [part["rates"] for part in run.facts_with_shards if isinstance(part.get("rates"), dict)]
 
 
-def lowest_offered_rate(every: Sequence[Mapping[str, Any]]) -> float | None:
-    """Return the requests a second of the lightest load. `every` has the `rates` of run.json, one for each shard.
+def lowest_offered_rate(shard_rates: Sequence[Mapping[str, Any]]) -> float | None:
+    """Return the requests a second of the lightest load. `shard_rates` are those of `recorded_rates`.
 
     Without an `offered` load, the probes of the logins and of the user's paths are the load.
     """
-    return min((each.get("offered") or _probes_per_second(each.get("paths") or {}) for each in every), default=None)
+    per_second = (each.get("offered") or _probes_per_second(each.get("paths") or {}) for each in shard_rates)
+    return min(per_second, default=None)
 
 
 def _probes_per_second(paths: Mapping[str, Any]) -> float:

@@ -1,9 +1,8 @@
 """Words the load of a run for the report: what was offered and sent, who got in, and how often we probed the store.
 
-A round is one injection of a fault. A path is one measuring client, which sends a request every `interval_ms`. The
-user's own paths, which begin with USER_PATH_PREFIX, call the user's applications, and USER_LOCUSTFILE_PATH is the
-user's locustfile. Probers are our own clients of the store (the database) under fault. People are Locust's simulated
-users.
+A round is one injection of a fault, and the store is the database under that fault. Each measuring client is named by a
+path, and sends a request every `interval_ms`. Those whose path begins with USER_PATH_PREFIX call the user's own
+applications. People are Locust's simulated users.
 """
 
 from __future__ import annotations
@@ -17,6 +16,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.impact.served import DELAYED
 from chaosblink.recording.clients import REQUEST_LIMIT_MS
 from chaosblink.report.graphs.canvas import is_number
+from chaosblink.report.wording import application_name
 
 
 def describe_load(rounds: Sequence[Round]) -> str:
@@ -25,11 +25,15 @@ def describe_load(rounds: Sequence[Round]) -> str:
     for recorded in rounds:
         if load := recorded.settings.get("load"):
             by_load.setdefault(str(load), []).append(recorded)
-    is_alike = len(by_load) == 1 and all(each.settings.get("load") for each in rounds)
+    is_same_everywhere = len(by_load) == 1 and all(each.settings.get("load") for each in rounds)
     sentences = []
-    for load, alike in by_load.items():
-        where = "" if is_alike else f" in {join_names(list(dict.fromkeys(each.experiment for each in alike)))}"
-        sentences += [f"The load was {load}{where}.", _describe_application_rates(alike)]
+    for load, its_rounds in by_load.items():
+        where = (
+            ""
+            if is_same_everywhere
+            else f" in {join_names(list(dict.fromkeys(each.experiment for each in its_rounds)))}"
+        )
+        sentences += [f"The load was {load}{where}.", _describe_application_rates(its_rounds)]
     return " ".join(filter(None, sentences))
 
 
@@ -50,7 +54,7 @@ def describe_people(rounds: Iterable[Counter[str]]) -> str:
 
 
 def describe_sent_load(rounds: Sequence[Mapping[str, float]]) -> str:
-    """Word the requests a second that each source of load `sent` in these rounds."""
+    """Word the requests a second that each source of load really sent. Each round has them by source."""
     sources = dict.fromkeys(source for each in rounds for source in each)
     parts = [f"{_format_range([each[source] for each in rounds if source in each])} {source}" for source in sources]
     return f"Requests really sent each second: {', '.join(parts)}." if parts else ""
@@ -64,10 +68,7 @@ def _describe_application_rates(rounds: Sequence[Round]) -> str:
     one_got_everything = len(own_paths) == 1 and not any(each.with_logins for each in rounds)
     if not own_paths or one_got_everything:
         return ""
-    parts = [
-        f"{store_of(path).removeprefix(USER_PATH_PREFIX)} got {offered_rate_text(path, rounds)} requests"
-        for path in own_paths
-    ]
+    parts = [f"{application_name(path)} got {offered_rate_text(path, rounds)} requests" for path in own_paths]
     return f"Each second, {', '.join(parts)}."
 
 
@@ -78,9 +79,9 @@ def describe_store_writes(rounds: Sequence[Round]) -> str:
         intervals = _intervals_ms(recorded)
         writers = [path for path in intervals if store_of(path) == recorded.store and "/read" not in path]
         rates.append(sum(1000 / intervals[path] for path in writers))
-    return (
-        f"In all, our measuring clients wrote to the store {_format_range(rates)} times a second." if any(rates) else ""
-    )
+    if not any(rates):
+        return ""
+    return f"In all, our measuring clients wrote to the store {_format_range(rates)} times a second."
 
 
 def offered_rate_text(path: str, rounds: Sequence[Round]) -> str:

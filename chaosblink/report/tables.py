@@ -43,23 +43,23 @@ def _suffix_if_flawed(figures: RoundFigures) -> str:
 
 
 def rounds_table(rounds: list[RoundFigures], outages: list[ServiceOutage]) -> Table:
-    """Return each round's outages and the steps of its recovery, without the columns that are empty."""
-    shown = {(each.service, each.round.name): format_outage(each.outage) for each in outages}
-    services = dict.fromkeys(each.service for each in outages)
-    rows: list[RowCells] = [
-        {
-            "Round": figures.name + _suffix_if_flawed(figures),
-            **{(f"{name[0].upper()}{name[1:]} down", "for"): shown.get((name, figures.name)) for name in services},
-            **{(_STAGE_HEADINGS[name], "after"): _time_until_stage(figures, name) for name in STAGES},
-            ("All servers back", "after"): None
-            if figures.redundant_ms is None
-            else format_duration(figures.redundant_ms),
-            "Leadership": _leadership(figures),
-        }
-        for figures in rounds
-    ]
+    """Return each round's outages and the stages of its recovery, without the columns that are empty."""
+    rows = [_round_row(figures, outages) for figures in rounds]
     filled = {heading for row in rows for heading, cell in row.items() if cell}
     return Table({heading: cell for heading, cell in row.items() if heading in filled} for row in rows)
+
+
+def _round_row(figures: RoundFigures, outages: list[ServiceOutage]) -> RowCells:
+    """Return a round's row. `outages` are those of all rounds, so that every row has the same columns."""
+    own_outages = {each.service: format_outage(each.outage) for each in outages if each.round.name == figures.name}
+    row: RowCells = {"Round": figures.name + _suffix_if_flawed(figures)}
+    for service in dict.fromkeys(each.service for each in outages):
+        row[f"{service[0].upper()}{service[1:]} down", "for"] = own_outages.get(service)
+    for stage in STAGES:
+        row[_STAGE_HEADINGS[stage], "after"] = _time_until_stage(figures, stage)
+    row["All servers back", "after"] = None if figures.redundant_ms is None else format_duration(figures.redundant_ms)
+    row["Leadership"] = _leadership(figures)
+    return row
 
 
 def _leadership(figures: RoundFigures) -> str | None:
@@ -94,19 +94,19 @@ def triggers_table(rounds: list[RoundFigures]) -> Table:
     if not any(figures.triggers for figures in rounds):
         return Table([])
     # A round that reached no stage still gets a row.
-    return Table(_trigger_row(figures.name, hit) for figures in rounds for hit in figures.triggers or (None,))
+    return Table(_trigger_row(figures.name, trigger) for figures in rounds for trigger in figures.triggers or (None,))
 
 
-def _trigger_row(round_name: str, hit: Trigger | None) -> RowCells:
-    victims = f" ({', '.join(hit.victims)})" if hit and hit.victims else ""
+def _trigger_row(round_name: str, trigger: Trigger | None) -> RowCells:
+    victims = f" ({', '.join(trigger.victims)})" if trigger and trigger.victims else ""
     return {
         "Round": round_name,
-        "When": hit.moment if hit else "no stage was reached",
-        ("Seen after", "ms"): hit and hit.ms,
-        "What happened then": hit and hit.action + victims,
-        ("Reaction", "ms"): hit and hit.reaction_ms,
-        "Seen on": hit and hit.instance,
-        "Evidence": hit and hit.evidence[:_MAX_LOG_LINE_LENGTH],
+        "When": trigger.moment if trigger else "no stage was reached",
+        ("Seen after", "ms"): trigger.ms if trigger else None,
+        "What happened then": trigger.action + victims if trigger else None,
+        ("Reaction", "ms"): trigger.reaction_ms if trigger else None,
+        "Seen on": trigger.instance if trigger else None,
+        "Evidence": trigger.evidence[:_MAX_LOG_LINE_LENGTH] if trigger else None,
     }
 
 

@@ -1,4 +1,8 @@
-"""Fills the page's list of all promises (`promises.html.j2`), which has one fold for each component."""
+"""Fills the page's list of all promises (`promises.html.j2`), which has one collapsible fold for each component.
+
+A promise is an assertion about an experiment, with a `bound` on a figure that each round (repetition) measures. Its
+`Verdict` is the result, and names the component (product) that it is about. Tests have verdicts too.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from chaosblink.report.wording import (
     KNOWN_DEFECT,
     NO_FIGURE,
     TemplateValues,
-    component_class,
+    component_title,
     displayed_verdict,
     experiment_title,
     format_amount,
@@ -43,10 +47,12 @@ class PromiseRow:
     """One verdict in words."""
 
     verdict: str
-    """Or KNOWN_DEFECT."""
+    """The verdict's word or, for a test that passed by confirming a defect, KNOWN_DEFECT."""
     sentence: str
     id: str
+    """The row's own id on the page."""
     fault: str
+    """The experiment's title."""
     anchor: str
     """The id of its experiment's section; empty if the page has none."""
     bound: str
@@ -86,7 +92,8 @@ def rounds_scale(verdict: Verdict) -> TemplateValues | None:
 
     Only durations are drawn: a count against a bound of zero says more as a number.
     """
-    bound, figures = verdict.bound, [value for value in verdict.measured.rounds if is_number(value)]
+    bound = verdict.bound
+    figures = [value for value in verdict.measured.rounds if is_number(value)]
     if verdict.unit not in ("ms", "s") or not isinstance(bound, int | float) or bound <= 0 or not figures:
         return None
     per_percent = max([*figures, bound]) * _SCALE_HEADROOM / 100
@@ -95,27 +102,30 @@ def rounds_scale(verdict: Verdict) -> TemplateValues | None:
 
 
 def _fold_key(verdict: Verdict, has_experiments: bool) -> str:
+    """Return a verdict's fold. Beside experiments, the conformance tests of a component get one of their own."""
     component = verdict.component
     if component == "unknown":  # no round says which component the fault hits
         component = "faults that were not run" if verdict.verdict == NOT_RUN else "faults without a recording"
     if has_experiments and verdict.is_conformance:
-        return f"conformance: {component_class(component).title or component}"
+        return f"conformance: {component_title(component)}"
     return component
 
 
 def _fold(component: str, verdicts: list[Verdict], titles: Mapping[str, str]) -> Fold:
-    name = _HEADINGS.get(component) or component_class(component).title or component
+    name = _HEADINGS.get(component) or component_title(component)
     rows = [_row(verdict, titles) for verdict in sorted(verdicts, key=lambda each: DISPLAY_ORDER.index(each.verdict))]
     return Fold(
-        name[:1].upper() + name[1:],
-        verdict_counts(verdicts),
-        worst_judgement(*(each.verdict for each in verdicts)),
-        rows,
+        name=name[:1].upper() + name[1:],
+        counts=verdict_counts(verdicts),
+        verdict=worst_judgement(*(each.verdict for each in verdicts)),
+        rows=rows,
     )
 
 
 def _row(verdict: Verdict, titles: Mapping[str, str]) -> PromiseRow:
-    experiment, measured, is_not_kept = verdict.experiment, verdict.measured, verdict.verdict in NOT_KEPT
+    experiment = verdict.experiment
+    measured = verdict.measured
+    is_not_kept = verdict.verdict in NOT_KEPT
     folders = [path.rpartition("/")[0] or path for path in verdict.evidence]
     return PromiseRow(
         verdict=KNOWN_DEFECT if displayed_verdict(verdict) == KNOWN_DEFECT else verdict.verdict,
@@ -142,7 +152,11 @@ def _bound_text(verdict: Verdict) -> str:
 
 
 def _reason_text(verdict: Verdict) -> str:
-    """Return the reason, unless the promise was plainly kept, and the attempts that did not count."""
-    why, attempts = verdict.why or "No reason was given.", verdict.not_counted.items()
-    repeated = [f"round {number} did not count: {reason}" for number, reason in attempts if str(reason) not in why]
-    return "; ".join([why, *repeated] if verdict.verdict != PASS or verdict.has_weaker_evidence else repeated)
+    """Return the reason, unless the promise was plainly kept, and the rounds that did not count."""
+    why = verdict.why or "No reason was given."
+    is_plainly_kept = verdict.verdict == PASS and not verdict.has_weaker_evidence
+    clauses = [] if is_plainly_kept else [why]
+    for number, reason in verdict.not_counted.items():
+        if str(reason) not in why:
+            clauses.append(f"round {number} did not count: {reason}")
+    return "; ".join(clauses)

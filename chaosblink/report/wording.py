@@ -13,6 +13,7 @@ from functools import cache
 from typing import Any
 
 from chaosblink.components import SERVER_CLASSES, Server
+from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import experiment_selection
 from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
@@ -62,6 +63,11 @@ def component_title(component: str) -> str:
 def component_of_store(store: str) -> str:
     """Return `redis` for the store `redis-1`."""
     return store.partition("-")[0]
+
+
+def application_name(path: str) -> str:
+    """Return the user's name for an application, given the path of a client that calls it."""
+    return store_of(path).removeprefix(USER_PATH_PREFIX)
 
 
 def promise_sentence(verdict: Verdict) -> str:

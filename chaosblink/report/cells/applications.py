@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.facts import BACK_ONLY_AFTER_UNDO, format_duration
 from chaosblink.judgement.impact.applications import ApplicationImpact
 from chaosblink.judgement.impact.downtime import (
@@ -18,6 +17,7 @@ from chaosblink.report.cells import NOT_MEASURED, NOTHING_PROMISED, Cell
 from chaosblink.report.cells.data import describe_allowed_loss, with_lost_writes
 from chaosblink.report.cells.outage_time import explain_surprising_verdict, format_outage_ms, notes_on_older_rule
 from chaosblink.report.rounds.outages import LIMIT_SUFFIXES
+from chaosblink.report.wording import application_name
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +50,7 @@ def application_row(application: ApplicationImpact, rate: str) -> ApplicationRow
         if remark := explain_surprising_verdict(application.time, bound, clients="requests"):
             remarks.append(remark)
     return ApplicationRow(
-        name=store_of(application.path).removeprefix(USER_PATH_PREFIX),
+        name=application_name(application.path),
         service=replace(_service_cell(application), details=details, remarks=remarks),
         data=_data_cell(application),
     )

@@ -12,11 +12,11 @@ from collections.abc import Sequence
 from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.client_outage import Outage
 from chaosblink.judgement.checkers.facts import format_duration
-from chaosblink.judgement.impact.downtime import downtimes_worst_first, without_application_verdicts
+from chaosblink.judgement.impact.downtime import Downtime, downtimes_worst_first, without_application_verdicts
 from chaosblink.recording.verdicts import FAIL, Verdict
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.recovery import BRIEF_STAGE_MS
-from chaosblink.report.wording import component_class
+from chaosblink.report.wording import application_name, component_class, component_of_store
 
 RECONNECT_ADVICE = (
     "Check that the application connects through the address that follows a failover, and not to one server. "
@@ -26,7 +26,7 @@ RECONNECT_ADVICE = (
 
 def outage_outlasting_store(broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigures) -> Outage | None:
     """Return the outage of an application under the broken promise, if it clearly outlasted that of the store."""
-    store_downtime = downtimes_worst_first(without_application_verdicts(verdicts), [figures])[0]
+    store_downtime = _store_downtime(verdicts, figures)
     store_outage = store_downtime.worst
     if not store_outage or not store_outage.complete:
         return None
@@ -40,12 +40,16 @@ def outage_outlasting_store(broken: Verdict, verdicts: Sequence[Verdict], figure
 
 
 def compare_with_store(outage: Outage, verdicts: Sequence[Verdict], figures: RoundFigures) -> str:
-    """Say when the store was back, and for how long the application was not."""
-    store_outage = downtimes_worst_first(without_application_verdicts(verdicts), [figures])[0].worst
+    """Say when the store was back, and for how long the application with this `outage` was not."""
+    store_outage = _store_downtime(verdicts, figures).worst
     assert store_outage is not None
-    product = store_of(store_outage.outage.path).partition("-")[0]  # a store's name begins with its product
-    store = component_class(product).title
+    store = component_class(component_of_store(store_of(store_outage.outage.path))).title
     back = f"took writes again after {format_duration(store_outage.ms)}" if store_outage.ms else "kept taking writes"
     down = "was down for" if outage.ended else "was still down after"
-    name = store_of(outage.path).removeprefix(USER_PATH_PREFIX)
+    name = application_name(outage.path)
     return f"{store} {back}, but your application ({name}) {down} {format_duration(outage.ms)}."
+
+
+def _store_downtime(verdicts: Sequence[Verdict], figures: RoundFigures) -> Downtime[RoundFigures]:
+    """Return the round's time without writes, judged without the promises about the user's applications."""
+    return downtimes_worst_first(without_application_verdicts(verdicts), [figures])[0]

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 
 from chaosblink.judgement.checkers.facts import format_duration, join_names
-from chaosblink.judgement.impact.single_points import CHECKER
+from chaosblink.judgement.impact.single_points import CHECKER as SINGLE_POINT_CHECKER
 from chaosblink.recording.verdicts import (
     CONFORMANCE_LABEL,
     DISPLAY_ORDER,
@@ -82,8 +82,11 @@ def and_more_suffix(more: int) -> str:
     return f" (and {more} more for the same reason)" if more else ""
 
 
-def unkept_promises(verdicts: Iterable[Verdict], about_data: Collection[str] = ()) -> list[UnkeptPromise]:
-    """Return the verdicts that were not kept, the most urgent first. `about_data` has the ids of such promises."""
+def unkept_promises(verdicts: Iterable[Verdict], data_promises: Collection[str] = ()) -> list[UnkeptPromise]:
+    """Return the promises that were not kept, most urgent first. `data_promises` has the ids of those on data.
+
+    A test that failed only because a promise broke (`follows_promises`) is left out.
+    """
     broken = [
         UnkeptPromise(
             experiment=verdict.experiment,
@@ -93,7 +96,7 @@ def unkept_promises(verdicts: Iterable[Verdict], about_data: Collection[str] = (
             why=verdict.why or "no reason was given",
             reproduce=verdict.reproduce,
             measured=_worst_measurement(verdict),
-            lost_data=verdict.verdict == FAIL and verdict.promise in about_data,
+            lost_data=verdict.verdict == FAIL and verdict.promise in data_promises,
             told=_plain_reason(verdict),
         )
         for verdict in verdicts
@@ -102,19 +105,22 @@ def unkept_promises(verdicts: Iterable[Verdict], about_data: Collection[str] = (
     return sorted(broken, key=urgency)
 
 
-def with_single_point_first(broken: list[UnkeptPromise], promised: list[Verdict]) -> list[UnkeptPromise]:
+def with_single_point_first(unkept: list[UnkeptPromise], verdicts: list[Verdict]) -> list[UnkeptPromise]:
     """Put a single point of failure first, and mark the late recoveries that only follow from it.
 
     Without that server, service could not return before we undid the fault, so they have no cause of their own.
     """
-    checkers = {each.promise: each.checker for each in promised}
-    cause = next((entry for entry in broken if checkers.get(entry.promise) == CHECKER and entry.verdict == FAIL), None)
+    about_single_points = {verdict.promise for verdict in verdicts if verdict.checker == SINGLE_POINT_CHECKER}
+    cause = next((each for each in unkept if each.promise in about_single_points and each.verdict == FAIL), None)
     if cause is None:
-        return broken
-    needed_undo = {each.promise for each in promised if each.needed_undo}
-    others = (entry for entry in broken if entry is not cause)
-    marked = (replace(entry, follows_from=cause.why) if entry.promise in needed_undo else entry for entry in others)
-    return [cause, *marked]
+        return unkept
+    back_only_after_undo = {verdict.promise for verdict in verdicts if verdict.needed_undo}
+    others = [
+        replace(each, follows_from=cause.why) if each.promise in back_only_after_undo else each
+        for each in unkept
+        if each is not cause
+    ]
+    return [cause, *others]
 
 
 def _plain_reason(verdict: Verdict) -> str:

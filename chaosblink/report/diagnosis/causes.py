@@ -1,12 +1,10 @@
 """Diagnoses a fault's broken promises for the report: what happened, why, and what to do.
 
-A promise is an assertion about an experiment, such as "writes are back within 6 s". A checker tests it in each round,
-which is one injection of the fault. Promises that break together form a topic and share one diagnosis: the data, the
-service, leader changes, or a missing server. A diagnosis describes the worst round, and names only causes that this
-round has recorded.
+A promise is an assertion about an experiment, such as "writes are back within 6 s". Its checker tests it in each round
+(one injection of the fault), and its `Verdict` is the result. Promises that break together share one diagnosis, on one
+of four topics: data, service, leader changes, or a missing server. `harms` lists the checkers of each topic.
 
-A path is one measuring client, and victims are the servers that the fault hit. A stage is one part of an outage, such
-as the wait for a new leader. A round's `course` has the moments of its failover.
+A diagnosis describes the worst round (`figures`), and names only causes that this round has recorded.
 """
 
 from __future__ import annotations
@@ -18,10 +16,9 @@ from typing import Any
 
 from chaosblink.components.advice import LikelyCause
 from chaosblink.judgement.checkers.two_leader_period import TwoLeaderPeriod
-from chaosblink.judgement.impact.downtime import Downtime, downtimes_worst_first
 from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
 from chaosblink.recording.verdicts import FAIL, Verdict
-from chaosblink.report.diagnosis import clues, harms
+from chaosblink.report.diagnosis import clues
 from chaosblink.report.diagnosis.diagnosis import (
     Diagnosis,
     as_sentence,
@@ -30,11 +27,16 @@ from chaosblink.report.diagnosis.diagnosis import (
     logs_path,
     suggest_higher_limit,
 )
+from chaosblink.report.diagnosis.harms import (
+    DATA_HARMS,
+    LEADER_HARMS,
+    READ_HARMS,
+    REDUNDANCY_HARMS,
+    SERVICE_HARMS,
+    describe_harm,
+)
 from chaosblink.report.diagnosis.likely_settings import advice_on_settings, deciding_rounds
 from chaosblink.report.diagnosis.outage_causes import (
-    add_dead_servers,
-    add_too_long_timeout,
-    compare_with_writes,
     diagnose_outage,
 )
 from chaosblink.report.rounds.figures import RoundFigures
@@ -42,36 +44,45 @@ from chaosblink.report.rounds.figures import RoundFigures
 
 def diagnose(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> list[Diagnosis]:
     """Return the diagnoses of one fault, lost data first. `settings` are the servers' settings from run.json."""
+    if not rounds:
+        return []
     diagnoses = []
     undiagnosed = [verdict for verdict in verdicts if verdict.verdict == FAIL]
-    for checkers, explain in _TOPICS:
-        broken = [verdict for checker in checkers for verdict in undiagnosed if verdict.checker == checker]
-        if not broken or not rounds:
+    for topic in (DATA_HARMS, SERVICE_HARMS, LEADER_HARMS, REDUNDANCY_HARMS):
+        # A topic lists its checkers with the most urgent first, and so `broken` is in that order too.
+        broken = [verdict for checker in topic for verdict in undiagnosed if verdict.checker == checker]
+        if not broken:
             continue
-        most_urgent = broken[0]
-        worst = _worst_round(most_urgent, rounds)
-
-        # A split brain also breaks the promises about leader changes, so these need no diagnosis of their own.
-        same_cause = []
-        if checkers is harms.DATA_HARMS and _split_brains(worst):
-            same_cause = [verdict for verdict in undiagnosed if verdict.checker in harms.LEADER_HARMS]
-        covered = broken + same_cause
-        undiagnosed = [verdict for verdict in undiagnosed if verdict not in covered]
-
-        diagnosis = explain(most_urgent, worst, downtimes_worst_first(verdicts, [worst])[0])
-        if checkers is harms.SERVICE_HARMS:
-            diagnosis = compare_with_writes(diagnosis, most_urgent, verdicts, worst)
-            diagnosis = add_dead_servers(diagnosis, worst)
-            diagnosis = add_too_long_timeout(diagnosis, most_urgent, worst, settings)
+        worst = _worst_round(broken[0], rounds)
+        diagnosis = _diagnose_topic(broken[0], worst, verdicts, settings)
         if len(rounds) > 1:
             diagnosis = replace(diagnosis, happened=[f"From round {worst.recorded.number}:", *diagnosis.happened])
+        headline, *other_harms = dict.fromkeys(describe_harm(verdict, rounds) for verdict in broken)
 
-        headline, *also = dict.fromkeys(harms.describe_harm(verdict, rounds) for verdict in broken)
-        if same_cause:
-            also.append("two servers led at once")
-        diagnosis = replace(diagnosis, headline=headline, also=also, promises=[each.promise for each in covered])
+        # A split brain also breaks the promises about leader changes, so these need no diagnosis of their own.
+        consequences = []
+        if topic is DATA_HARMS and _split_brains(worst):
+            consequences = [verdict for verdict in undiagnosed if verdict.checker in LEADER_HARMS]
+        if consequences:
+            other_harms.append("two servers led at once")
+        explained = broken + consequences
+        undiagnosed = [verdict for verdict in undiagnosed if verdict not in explained]
+
+        promises = [verdict.promise for verdict in explained]
+        diagnosis = replace(diagnosis, headline=headline, also=other_harms, promises=promises)
         diagnoses.append(_add_advice(diagnosis, advice_on_settings(settings, broken, rounds)))
     return diagnoses
+
+
+def _diagnose_topic(broken: Verdict, figures: RoundFigures, verdicts: Sequence[Verdict], settings: Any) -> Diagnosis:
+    """Return the text below the headline, for the topic of the `broken` promise. `verdicts` are all of its fault."""
+    if broken.checker in DATA_HARMS:
+        return _diagnose_data(broken, figures)
+    if broken.checker in LEADER_HARMS:
+        return _diagnose_leader_changes(broken, figures)
+    if broken.checker in REDUNDANCY_HARMS:
+        return _diagnose_missing_server(broken, figures)
+    return diagnose_outage(broken, figures, verdicts, settings)
 
 
 def _split_brains(figures: RoundFigures) -> list[TwoLeaderPeriod]:
@@ -103,6 +114,7 @@ def _worst_round(broken: Verdict, rounds: Sequence[RoundFigures]) -> RoundFigure
     A round without a measurement is the worst, because its outage never ended.
     """
     counted_rounds = (figures.recorded.number for figures in rounds if broken.counts_round(figures.recorded.number))
+    # The verdict has one measurement for each round that it counts, in the same order.
     measured_by_round = dict(zip(counted_rounds, broken.measured.rounds, strict=False))
     return max(
         deciding_rounds(broken, rounds),
@@ -110,30 +122,30 @@ def _worst_round(broken: Verdict, rounds: Sequence[RoundFigures]) -> RoundFigure
     )
 
 
-def _diagnose_data(broken: Verdict, figures: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+def _diagnose_data(broken: Verdict, figures: RoundFigures) -> Diagnosis:
     """Diagnose lost writes, stale reads or two leaders."""
-    stores = figures.recorded.stores(broken.terms.stores or "all")
-    happened = [loss.story for loss in figures.evidence.losses if loss.store in stores]
-    overlap = max(_split_brains(figures), key=lambda each: each.ms, default=None)
-    fixes = ["Make sure that the old leader refuses writes before a new one takes over."] if overlap else []
-    if overlap:
+    promised_stores = figures.recorded.stores(broken.terms.stores or "all")
+    happened = [loss.story for loss in figures.evidence.losses if loss.store in promised_stores]
+    fixes = []
+    if overlap := max(_split_brains(figures), key=lambda each: each.ms, default=None):
         happened.append(f"There were two leaders: {overlap.old} and {overlap.new} both led for {overlap.duration}.")
+        fixes.append("Make sure that the old leader refuses writes before a new one takes over.")
     if happened:
-        step = "Check that a write is acknowledged only after a second server has stored it."
+        next_step = "Check that a write is acknowledged only after a second server has stored it."
     else:
-        step = "Run `chaosblink report --verbose` on this run to see the operations, and find them in the logs."
-    if not happened and broken.checker not in harms.READ_HARMS:
-        happened = describe_observations(broken, figures)
+        next_step = "Run `chaosblink report --verbose` on this run to see the operations, and find them in the logs."
+        if broken.checker not in READ_HARMS:
+            happened = describe_observations(broken, figures)
     return Diagnosis(
         happened=happened,
         fixes=fixes,
-        next_step=step,
+        next_step=next_step,
         evidence=first_existing_path(figures, LOST_WRITES, WALL_EVENTS),
         names_two_leaders=bool(overlap),
     )
 
 
-def _diagnose_missing_server(broken: Verdict, figures: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+def _diagnose_missing_server(broken: Verdict, figures: RoundFigures) -> Diagnosis:
     """Diagnose a server that rejoined late or never."""
     return Diagnosis(
         happened=describe_observations(broken, figures),
@@ -145,7 +157,7 @@ def _diagnose_missing_server(broken: Verdict, figures: RoundFigures, _downtime: 
     )
 
 
-def _diagnose_leader_changes(broken: Verdict, figures: RoundFigures, _downtime: Downtime[RoundFigures]) -> Diagnosis:
+def _diagnose_leader_changes(broken: Verdict, figures: RoundFigures) -> Diagnosis:
     """Diagnose a leader that changed too often."""
     return Diagnosis(
         happened=describe_observations(broken, figures),
@@ -153,12 +165,3 @@ def _diagnose_leader_changes(broken: Verdict, figures: RoundFigures, _downtime: 
         next_step="Find each change in the logs: a short timeout, or an old leader that returns, can cause one.",
         evidence=first_existing_path(figures, WALL_EVENTS),
     )
-
-
-_TOPICS = (
-    (harms.DATA_HARMS, _diagnose_data),
-    (harms.SERVICE_HARMS, diagnose_outage),
-    (harms.LEADER_HARMS, _diagnose_leader_changes),
-    (harms.REDUNDANCY_HARMS, _diagnose_missing_server),
-)
-"""The checkers whose promises share a diagnosis, and the function that makes it, the most urgent first."""

@@ -1,20 +1,19 @@
 """Picks lines from the servers' logs that may explain an outage, or a server that stayed out of service.
 
-The report quotes them if it knows no better cause. This module parses the usual log formats, and looks for the most
-severe "new" warning: one that no server also logs in normal service.
+The report quotes them if it knows no better cause. The best clue is the most severe new warning, which is one that no
+server also logs in normal service. Among equals, it is the one that "stood" longest as its server's latest warning,
+because a stuck server repeats one warning or falls silent.
 
-A round is one injection of a fault, and victims are the servers that it hit. All times are ms after the fault, and from
-`normal_again_ms` on, service was normal again. A warning "stands" until its server logs the next one. A stuck server
-repeats one warning or falls silent, so the warning that stood longest is the best clue.
+A round is one injection of a fault, and victims are the servers that it hit. All times are ms after the fault.
 """
 
 from __future__ import annotations
 
 import math
 import re
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import pairwise, takewhile
 from textwrap import shorten
 
@@ -39,6 +38,15 @@ _USER_DATA = re.compile(r"[\w.+-]+@[\w.-]+|(?<!\w)'[^']*'|(?<=: )\"[^\"]*\"$|(?<
 """What may be the users' data, and must not reach a report: `a@b.c`, `'x'`, a final `: "x"`, and `(key)=(x)`."""
 
 
+@dataclass(slots=True)
+class _Clue:
+    """A warning that is the worst of each of these `servers`, and for how long it stood on all of them together."""
+
+    example: LogWarning
+    servers: list[str]
+    stood_ms: int = 0
+
+
 def describe_unexplained_time(figures: RoundFigures, stages: Sequence[OutageStage]) -> list[str]:
     """Return sentences about the longest unexplained stage of a round's outage; none if it has no such stage."""
     stage = max((each for each in stages if each.unexplained), key=lambda each: each.ms, default=None)
@@ -46,12 +54,10 @@ def describe_unexplained_time(figures: RoundFigures, stages: Sequence[OutageStag
         return []
     when = f"in the unexplained time of round {figures.recorded.number}"
     errors = Counter(error for ms, error in figures.evidence.errors if stage.start_ms <= ms <= stage.end_ms)
-    answered = [
-        f'The most frequent error {when} ({count:,} x) was "{error}".' for error, count in errors.most_common(1)
-    ]
-    return answered + _list_warnings(
-        _quote_warnings(figures.recorded, stage.start_ms, stage.end_ms, figures.evidence.normal_again_ms), when
-    )
+    commonest = errors.most_common(1)
+    sentences = [f'The most frequent error {when} ({count:,} x) was "{error}".' for error, count in commonest]
+    quotes = _quote_warnings(figures.recorded, stage.start_ms, stage.end_ms, figures.evidence.normal_again_ms)
+    return sentences + _list_warnings(quotes, when)
 
 
 def describe_missing_server(recorded: Round) -> list[str]:
@@ -69,16 +75,15 @@ def quote_most_severe(
 ) -> str:
     """Quote the most severe new warning of any server, from the fault until `end_ms` or the round's end."""
     end_ms = end_ms or _ms_after_fault(recorded, recorded.events[-1].at)
-    return _first_or_empty(
-        _quote_warnings(recorded, 0, end_ms, normal_again_ms, min_severity=CRASH_SEVERITY if only_crashes else 0)
-    )
+    min_severity = CRASH_SEVERITY if only_crashes else 0
+    return _first_or_empty(_quote_warnings(recorded, 0, end_ms, normal_again_ms, min_severity=min_severity))
 
 
 def quote_for_failed_logins(figures: RoundFigures, failed: FailedLogins) -> str:
     """Quote the most severe new warning from the time of the failed logins, or else an earlier crash."""
     start_ms, end_ms = failed.start_ms - _NEAR_LOGINS_MS, failed.end_ms + _NEAR_LOGINS_MS
     return _first_or_empty(
-        _quote_warnings(figures.recorded, start_ms, end_ms, figures.evidence.normal_again_ms, only_during=True)
+        _quote_warnings(figures.recorded, start_ms, end_ms, figures.evidence.normal_again_ms, earlier_only_crashes=True)
     )
 
 
@@ -111,36 +116,34 @@ def _quote_warnings(
     *,
     victims_first: bool = False,
     min_severity: int = 0,
-    only_during: bool = False,
+    earlier_only_crashes: bool = False,
 ) -> list[str]:
     """Quote the worst new warning of each server. Servers with the same warning share a quotation.
 
     The most severe come first, then those of victims, then those that stood longest. With `victims_first`, the victims
-    outrank severity. With `only_during`, nothing but a crash counts from before `start_ms`.
+    outrank severity. With `earlier_only_crashes`, nothing but a crash counts from before `start_ms`.
     """
-    servers: dict[str, list[str]] = defaultdict(list)  # all three by pattern
-    examples: dict[str, LogWarning] = {}
-    stood_ms = Counter[str]()
+    clues: dict[str, _Clue] = {}  # by the warning's pattern, which is its text without numbers
     for server, warnings in _new_warnings(recorded, normal_again_ms).items():
         candidates = [each for each in warnings if each.ms <= end_ms and each.severity >= min_severity]
-        if only_during:
+        if earlier_only_crashes:
             candidates = [each for each in candidates if each.ms >= start_ms or each.severity >= CRASH_SEVERITY]
         if worst := _worst_warning(candidates, start_ms, end_ms):
-            warning, ms = worst
-            servers[warning.pattern].append(server)
-            examples.setdefault(warning.pattern, warning)
-            stood_ms[warning.pattern] += ms
+            warning, stood_ms = worst
+            clue = clues.setdefault(warning.pattern, _Clue(example=warning, servers=[]))
+            clue.servers.append(server)
+            clue.stood_ms += stood_ms
 
     victims = set(victims_of(recorded))
 
-    def rank(pattern: str) -> tuple[int, ...]:
-        only_bystanders = victims.isdisjoint(servers[pattern])
-        return victims_first and only_bystanders, -examples[pattern].severity, only_bystanders, -stood_ms[pattern]
+    def best_first(clue: _Clue) -> tuple[int, ...]:
+        from_no_victim = victims.isdisjoint(clue.servers)
+        return victims_first and from_no_victim, -clue.example.severity, from_no_victim, -clue.stood_ms
 
     quotes = []
-    for pattern in sorted(stood_ms, key=rank)[:_MAX_QUOTES]:
-        redacted = _USER_DATA.sub("...", examples[pattern].text)
-        quotes.append(f'{join_names(servers[pattern])}: "{shorten(redacted, _MAX_QUOTE_LENGTH)}"')
+    for clue in sorted(clues.values(), key=best_first)[:_MAX_QUOTES]:
+        redacted = _USER_DATA.sub("...", clue.example.text)
+        quotes.append(f'{join_names(clue.servers)}: "{shorten(redacted, _MAX_QUOTE_LENGTH)}"')
     return quotes
 
 

@@ -23,7 +23,7 @@ _FACTS_IN_HEADLINE = (
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """One finding, and the ids of the `promises` that it stands for."""
+    """One finding in sentences. An empty field has nothing to say. summary.json stores these fields."""
 
     headline: str = ""
     happened: list[str] = field(default_factory=list)
@@ -36,10 +36,11 @@ class Diagnosis:
     alternative: str = ""
     """How to accept the behaviour instead of fixing it."""
     also: list[str] = field(default_factory=list)
-    """The harms of the topic's other broken promises."""
+    """The headlines of the other promises that broke together with the first."""
     evidence: str = ""
     """A path in the run's folder."""
     promises: list[str] = field(default_factory=list)
+    """The ids of all promises that it stands for, the most urgent first."""
     names_two_leaders: bool = False
     likely_settings: list[str] = field(default_factory=list)
     """The products' advice that `causes` and `fixes` already contain."""
@@ -71,6 +72,7 @@ def suggest_higher_limit(broken: Verdict) -> str:
 
 
 def logs_path(figures: RoundFigures) -> str:
+    """Return where the user should read on: the servers' logs or, without any, our own log of events."""
     return first_existing_path(figures, "logs" if server_logs(figures.recorded) else WALL_EVENTS)
 
 

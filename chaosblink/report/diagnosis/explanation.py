@@ -1,12 +1,10 @@
 """Says where the seconds of an outage went, as in `4.2 s without writes: 3.1 s until a standby led, then ...`.
 
-The report shows this for the worst round (one injection) of a fault. The outage is divided into stages at the moments
-of the round's `Failover`: we undid the fault, a server led, it acknowledged a write, the proxy followed. All times are
-ms after the fault.
+The report shows this for the worst round (one injection) of a fault. `outage_stages` divides the outage into stages,
+and this module looks for the cause of each. All times are ms after the fault.
 
 A `FailoverWait` is a delay that follows from a server's settings, such as a failure detector's timeout. A stage is
-"explained" if such a wait fits its length, and only then are the settings named. A path is one measuring client, and a
-stock client is a client library with its default settings.
+explained if such a wait fits its length, and only then are the settings named.
 """
 
 from __future__ import annotations
@@ -18,7 +16,7 @@ from chaosblink.components.waits import LEADER_STAGE, STAGE_OVERHEAD_MS, Failove
 from chaosblink.judgement.checkers.facts import format_duration
 from chaosblink.judgement.impact.downtime import EACH_OUTAGE_CHECKER, Downtime, RoundDowntime
 from chaosblink.report.diagnosis.outage_stages import (
-    FAULT,
+    FAULT_STAGE,
     UNTIL_BACK_WORDS,
     OutageStage,
     divide_into_stages,
@@ -41,7 +39,7 @@ def explain_outage(downtime: Downtime[RoundFigures]) -> tuple[str, list[OutageSt
     if worst is None or not worst.ms or worst.round.maintenance:
         return "", []
     failover = worst.round.failover
-    has_several_faults = downtime.checker == EACH_OUTAGE_CHECKER or failover.faults > 1
+    has_several_faults = downtime.checker == EACH_OUTAGE_CHECKER or failover.fault_count > 1
     if has_several_faults:
         return f"{_describe_total(worst)}, from several faults in a row; they are not divided into stages.", []
 
@@ -51,7 +49,7 @@ def explain_outage(downtime: Downtime[RoundFigures]) -> tuple[str, list[OutageSt
     failover_is_unexplained = any(stage.unexplained and stage.stage == LEADER_STAGE for stage in stages)
     if failover_is_unexplained and not waits_in_stage(failover, LEADER_STAGE) and not failover.planned:
         sentences.append(SETTINGS_NOT_READ)
-    client, client_ms = failover.slowest_stock_client
+    client, client_ms = failover.slowest_stock_client  # a client library with its default settings
     extra_ms = client_ms - worst.ms
     if worst.complete and extra_ms >= BRIEF_STAGE_MS:
         sentences.append(f"The stock client {client} needed {format_duration(extra_ms)} more.")
@@ -66,13 +64,15 @@ def _in_brackets(settings: list[str]) -> str:
     return f" ({', '.join(f'`{name}`' for name in settings)})" if settings else ""
 
 
-def describe_stages(worst: RoundDowntime[RoundFigures], stages: list[OutageStage], mark: str = " (unexplained)") -> str:
-    """Return the sentence that lists the stages with their lengths. `mark` follows each unexplained one.
+def describe_stages(
+    worst: RoundDowntime[RoundFigures], stages: list[OutageStage], unexplained_mark: str = " (unexplained)"
+) -> str:
+    """Return the sentence that lists the stages with their lengths. `unexplained_mark` follows each unexplained one.
 
     It rounds the running total instead of each length, so that the lengths shown add up to the total shown.
     """
     if [stage.words for stage in stages] == [UNTIL_BACK_WORDS]:
-        suffix = mark if stages[0].unexplained else ""
+        suffix = unexplained_mark if stages[0].unexplained else ""
         return f"{_describe_total(worst)}: one interruption, without distinct stages{suffix}."
     parts = []
     exact_total_ms = 0.0
@@ -81,8 +81,11 @@ def describe_stages(worst: RoundDowntime[RoundFigures], stages: list[OutageStage
         exact_total_ms += stage.ms
         rounded_up_ms = _ROUNDING_MS * math.ceil(exact_total_ms / _ROUNDING_MS - 1e-6)  # 1e-6 absorbs float errors
         next_total_ms = worst.ms if stage is stages[-1] else rounded_up_ms
-        length_ms = max(next_total_ms - shown_total_ms, _ROUNDING_MS) if shown_total_ms else next_total_ms
-        parts.append(f"{format_duration(length_ms)} {stage.words}{mark if stage.unexplained else ''}")
+        length_ms = next_total_ms - shown_total_ms
+        if shown_total_ms:  # the rounding up of earlier stages must not make this one vanish
+            length_ms = max(length_ms, _ROUNDING_MS)
+        suffix = unexplained_mark if stage.unexplained else ""
+        parts.append(f"{format_duration(length_ms)} {stage.words}{suffix}")
         shown_total_ms = next_total_ms
     return f"{_describe_total(worst)}: {', then '.join(parts)}."
 
@@ -90,8 +93,8 @@ def describe_stages(worst: RoundDowntime[RoundFigures], stages: list[OutageStage
 def _wait_beyond_fault(stage: OutageStage, failover: Failover) -> FailoverWait | None:
     """Return the wait that prevented a failover, because it is longer than we kept the fault in place."""
     waits = waits_in_stage(failover, LEADER_STAGE)
-    we_awaited_failover = failover.leader_was_hit and failover.sudden and failover.held
-    if stage.stage != FAULT or not we_awaited_failover or not waits:
+    we_awaited_failover = failover.leader_was_hit and failover.sudden and failover.fault_held_until_served
+    if stage.stage != FAULT_STAGE or not we_awaited_failover or not waits:
         return None
     return waits[0] if all(wait.least_ms > (failover.undone_ms or 0) for wait in waits) else None
 
@@ -104,7 +107,9 @@ def _with_cause(stage: OutageStage, failover: Failover) -> OutageStage:
         return replace(stage, cause=wait.says, settings=list(wait.settings), limit=wait.limit, unexplained=False)
 
     # Two kinds of stage need no cause: the time in which we had frozen the leader, and a brief one.
-    leader_was_frozen = failover.traits.freezes and failover.restarted and stage.end_ms <= (failover.undone_ms or 0)
+    leader_was_frozen = (
+        failover.traits.freezes and failover.old_leader_led_again and stage.end_ms <= (failover.undone_ms or 0)
+    )
     is_switchover = failover.planned and stage.stage == LEADER_STAGE
     is_brief = stage.ms < (STAGE_OVERHEAD_MS if is_switchover else BRIEF_STAGE_MS)
     return replace(stage, unexplained=False) if leader_was_frozen or is_brief else stage
@@ -113,11 +118,12 @@ def _with_cause(stage: OutageStage, failover: Failover) -> OutageStage:
 def _can_have_occurred(wait: FailoverWait, stage: OutageStage, failover: Failover) -> bool:
     """Return whether the servers can have gone through this wait in this stage, whatever its length."""
     undone_meanwhile = (failover.undone_ms or math.inf) < stage.end_ms
-    if failover.restarted or undone_meanwhile:  # the old leader's return or our undo may have ended the stage
+    if failover.old_leader_led_again or undone_meanwhile:  # either may have ended the stage in place of the wait
         return False
     detects_lost_leader = wait.stage == LEADER_STAGE or wait.from_fault
     if not detects_lost_leader:
         return True
+    # Failure detection runs only if the leader really vanished, and some timeouts only if it could not say goodbye.
     if failover.planned or not failover.leader_was_hit:
         return False
     if wait.only_if_sudden and not failover.sudden:

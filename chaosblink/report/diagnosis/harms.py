@@ -1,18 +1,15 @@
 """Words the headline of a diagnosis, such as `writes were down for 16 s (limit 6 s)`.
 
-A promise is an assertion about an experiment, and says what should have happened. The "harm" says what happened
-instead. The tables below have a template for each checker, the function that tests a promise, and `describe_harm` fills
-it in.
-
-A path is one measuring client; those that begin with USER_PATH_PREFIX call the user's own applications. Victims are the
-servers that the fault hit.
+A promise is an assertion about an experiment, and says what should have happened. The harm says what happened instead.
+The tables below have a template for each checker, which is the function that tests a promise. `broken` is always the
+verdict on a promise that failed, and its `terms` say which clients (`paths`) and databases (`stores`) it is about.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from chaosblink.history import USER_PATH_PREFIX, client_kind_of, store_of
+from chaosblink.history import USER_PATH_PREFIX, client_kind_of
 from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.checkers.facts import What, format_duration, join_names
 from chaosblink.judgement.impact.downtime import downtimes_worst_first
@@ -22,7 +19,7 @@ from chaosblink.recording.verdicts import Verdict
 from chaosblink.report.cells.data import describe_allowed_loss
 from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.outages import LIMIT_SUFFIXES
-from chaosblink.report.wording import counted
+from chaosblink.report.wording import application_name, counted
 
 READ_HARMS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}
 DATA_HARMS = {
@@ -83,9 +80,7 @@ def _late_libraries(broken: Verdict) -> list[str]:
 def _what_was_down(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Return what was down, such as `writes` or `requests to shop`."""
     paths = broken.terms.paths
-    if applications := [
-        store_of(path).removeprefix(USER_PATH_PREFIX) for path in paths if path.startswith(USER_PATH_PREFIX)
-    ]:
+    if applications := [application_name(path) for path in paths if path.startswith(USER_PATH_PREFIX)]:
         return f"requests to {join_names(applications)}"
     if LOGIN_PATH not in paths:
         return "reads" if all(path.endswith("/read") for path in paths) else "writes"
@@ -98,14 +93,10 @@ def _what_was_down(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
 def _describe_loss(broken: Verdict, rounds: Sequence[RoundFigures]) -> str:
     """Say how the stored data differs from what was acknowledged, summed over all rounds."""
     promised_stores = broken.terms.stores or "all"
-    sums = sum_stores(
-        [
-            each
-            for figures in rounds
-            for each in figures.stores
-            if each.store in figures.recorded.stores(promised_stores)
-        ]
-    )
+    store_figures = []
+    for figures in rounds:
+        store_figures += [each for each in figures.stores if each.store in figures.recorded.stores(promised_stores)]
+    sums = sum_stores(store_figures)
     is_application = promised_stores.startswith(USER_PATH_PREFIX)
     where = f" by the {promised_stores.removeprefix(USER_PATH_PREFIX)} application" if is_application else ""
     allowance = f" (allowed: {describe_allowed_loss(broken)})" if broken.checker == "bounded_loss" else ""

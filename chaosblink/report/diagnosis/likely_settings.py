@@ -16,7 +16,7 @@ from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.checkers.readiness import stores_that_lost_most_data
 from chaosblink.recording.verdicts import FAIL, NOT_KEPT, Verdict, worst_judgement
 from chaosblink.report.rounds.figures import RoundFigures
-from chaosblink.report.wording import component_class
+from chaosblink.report.wording import component_class, component_of_store
 
 
 def worst_round_evidence(verdicts: Sequence[Verdict], rounds: Sequence[RoundFigures]) -> str:
@@ -54,7 +54,7 @@ def _advice_for_round(settings: Any, verdict: Verdict, figures: RoundFigures) ->
         suspects = [component for loss in losses for component in loss.unreplicated]
         # Replication lag cannot lose old data. If that has vanished too, a server must have restarted empty.
         if emptied := [store for store in stores_that_lost_most_data(figures.recorded) if store in stores]:
-            suspects = [store.partition("-")[0] for store in emptied]  # a store's name begins with its component
+            suspects = [component_of_store(store) for store in emptied]
             failure = replace(failure, restarted=True)
     quotes = [*_all_quotes(verdict), *figures.evidence.obstacles]
     for component in sorted(suspects):
@@ -69,8 +69,9 @@ def deciding_rounds(verdict: Verdict, rounds: Sequence[RoundFigures]) -> Sequenc
 
 def _as_failure(verdict: Verdict, figures: RoundFigures) -> Failure:
     """Describe a broken promise in the form that a product's `Advice` takes."""
-    only_prose = all(fact.is_about(What.NOTE) for fact in verdict.facts)  # then the count of lost writes is unknown
-    lost = max((fact.count or 0 for fact in verdict.facts_about(What.LOST)), default=None if only_prose else 0)
+    has_only_free_text = all(fact.is_about(What.NOTE) for fact in verdict.facts)
+    counts_of_lost = (fact.count or 0 for fact in verdict.facts_about(What.LOST))
+    lost = max(counts_of_lost, default=None if has_only_free_text else 0)  # None: we cannot tell
     lost_and_regained_leader = figures.failover.leader and figures.failover.leader_was_hit
     return Failure(
         promise=verdict.promise,
@@ -78,7 +79,7 @@ def _as_failure(verdict: Verdict, figures: RoundFigures) -> Failure:
         measured=verdict.measured.to_json(),
         bound=verdict.bound,
         experiment=verdict.experiment,
-        restarted=figures.failover.restarted if lost_and_regained_leader else None,
+        restarted=figures.failover.old_leader_led_again if lost_and_regained_leader else None,
         lost=lost,
     )
 

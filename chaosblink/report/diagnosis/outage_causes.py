@@ -37,33 +37,53 @@ SHORTER_TIMEOUT_CAUTION = "Caution: shorter timeouts make needless failovers mor
 """The warning that follows every advice to lower a timeout."""
 
 
-def diagnose_outage(broken: Verdict, figures: RoundFigures, downtime: Downtime[RoundFigures]) -> Diagnosis:
-    """Diagnose an outage: divide it into stages, and name the causes and remedies that the round supports."""
+def diagnose_outage(broken: Verdict, figures: RoundFigures, verdicts: Sequence[Verdict], settings: Any) -> Diagnosis:
+    """Diagnose an outage. `verdicts` are all those of its fault, and `settings` are the servers', by component."""
+    downtime = downtimes_worst_first(verdicts, [figures])[0]
+    diagnosis = _first_draft(broken, figures, downtime)
+    if application_outage := application.outage_outlasting_store(broken, verdicts, figures):
+        comparison = application.compare_with_store(application_outage, verdicts, figures)
+        if application_outage.ended:
+            diagnosis = replace(diagnosis, happened=[comparison, *diagnosis.happened])
+        else:  # the store recovered and the user's application never did, so drop all that was said about the servers
+            happened = [comparison, *_describe_commonest_error(broken, figures, stages=())]
+            diagnosis = Diagnosis(
+                happened=happened, next_step=application.RECONNECT_ADVICE, evidence=diagnosis.evidence
+            )
+    elif _writes_met_limit(broken, downtime):
+        diagnosis = replace(diagnosis, happened=[*diagnosis.happened, "Writes were back within their limit."])
+    diagnosis = _add_dead_servers(diagnosis, figures)
+    return _add_too_long_timeout(diagnosis, broken, figures, settings)
+
+
+def _first_draft(broken: Verdict, figures: RoundFigures, downtime: Downtime[RoundFigures]) -> Diagnosis:
+    """Divide the outage into stages, and name the causes and remedies that the round has recorded."""
     explanation, stages = explain_outage(downtime)
-    writes_in_time = _writes_met_limit(broken, downtime)
-    if writes_in_time:  # another client broke the promise, so the stages of the writes' outage explain nothing
+    if _writes_met_limit(broken, downtime):  # another client broke the promise, so the writes' stages explain nothing
         explanation, stages = "", []
 
     happened = []
     if explanation and downtime.worst:
-        happened.append(describe_stages(downtime.worst, stages, mark="") if stages else explanation)
+        happened.append(describe_stages(downtime.worst, stages, unexplained_mark="") if stages else explanation)
     if broken.needed_undo:
         happened.append("Service returned only when the test ended the fault.")
     happened += [*describe_observations(broken, figures), *_describe_commonest_error(broken, figures, stages)]
 
+    # Logins may have failed just after a server returned or left. A single point of failure needs no such cause.
     is_single_point = broken.checker == SINGLE_POINT_CHECKER
-    login_causes: list[str] = []
-    login_step = ""
-    if (logins := _failed_logins(broken, figures)) and not is_single_point:
-        login_causes = logins.causes
-        login_step = logins.next_step
+    logins = None if is_single_point else _failed_logins(broken, figures)
+    login_causes = logins.causes if logins else []
+    if logins and login_causes and not stages:
+        next_step = logins.next_step
+    else:
+        next_step = _where_to_look(figures, stages, is_single_point)
     stage_causes = [f"{stage.cause}." for stage in stages if stage.cause]
     return Diagnosis(
         happened=happened,
         causes=[*stage_causes, *map(as_sentence, figures.evidence.obstacles), *login_causes],
         logged=_quote_log(broken, figures, downtime, stages, has_login_causes=bool(login_causes)),
         fixes=[*figures.evidence.remedies, *_advise_shorter_waits(stages)],
-        next_step=login_step if login_causes and not stages else _where_to_look(figures, stages, is_single_point),
+        next_step=next_step,
         alternative=suggest_higher_limit(broken),
         evidence=logs_path(figures),
     )
@@ -84,7 +104,8 @@ def _quote_log(
     has_login_causes: bool,
 ) -> str:
     """Quote a server's log, unless the cause of the outage is already known."""
-    if figures.evidence.obstacles or (stages and max(stages, key=lambda stage: stage.ms).cause):
+    longest_stage = max(stages, key=lambda stage: stage.ms, default=None)
+    if figures.evidence.obstacles or (longest_stage and longest_stage.cause):
         return ""
     writes_in_time = _writes_met_limit(broken, downtime)
     logins = _failed_logins(broken, figures)
@@ -93,8 +114,13 @@ def _quote_log(
     outage_end_ms = None
     if stages and downtime.worst:
         outage_end_ms = max((end for _, end in downtime.worst.outage.spans), default=None)
-    only_crashes = writes_in_time or (has_login_causes and not stages)
-    return clues.quote_most_severe(figures.recorded, outage_end_ms, only_crashes, figures.evidence.normal_again_ms)
+    return clues.quote_most_severe(
+        figures.recorded,
+        end_ms=outage_end_ms,
+        # If the writes' outage needs no explaining, a mere warning would send the user the wrong way.
+        only_crashes=writes_in_time or (has_login_causes and not stages),
+        normal_again_ms=figures.evidence.normal_again_ms,
+    )
 
 
 def _writes_met_limit(broken: Verdict, downtime: Downtime[RoundFigures]) -> bool:
@@ -102,24 +128,7 @@ def _writes_met_limit(broken: Verdict, downtime: Downtime[RoundFigures]) -> bool
     return downtime.in_time and broken.checker != SINGLE_POINT_CHECKER
 
 
-def compare_with_writes(
-    diagnosis: Diagnosis, broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigures
-) -> Diagnosis:
-    """Point out if our own writes to the store recovered sooner than the client that broke the promise."""
-    application_outage = application.outage_outlasting_store(broken, verdicts, figures)
-    if not application_outage:
-        if _writes_met_limit(broken, downtimes_worst_first(verdicts, [figures])[0]):
-            return replace(diagnosis, happened=[*diagnosis.happened, "Writes were back within their limit."])
-        return diagnosis
-    comparison = application.compare_with_store(application_outage, verdicts, figures)
-    if application_outage.ended:
-        return replace(diagnosis, happened=[comparison, *diagnosis.happened])
-    # The store recovered and the user's application never did, so drop all that was said about the servers.
-    happened = [comparison, *_describe_commonest_error(broken, figures, stages=())]
-    return Diagnosis(happened=happened, next_step=application.RECONNECT_ADVICE, evidence=diagnosis.evidence)
-
-
-def add_dead_servers(diagnosis: Diagnosis, figures: RoundFigures) -> Diagnosis:
+def _add_dead_servers(diagnosis: Diagnosis, figures: RoundFigures) -> Diagnosis:
     """Name the servers that died although the fault did not hit them."""
     if not (dead := join_names(figures.evidence.dead)):
         return diagnosis
@@ -136,10 +145,12 @@ def _describe_commonest_error(broken: Verdict, figures: RoundFigures, stages: Se
     while_unexplained = Counter(
         text for ms, text in figures.evidence.errors for stage in unexplained if stage.start_ms <= ms <= stage.end_ms
     )
-    for text, _ in while_unexplained.most_common(1):
+    if while_unexplained:
+        [(text, _)] = while_unexplained.most_common(1)
         yield f'Clients were told "{text}".'
         return
 
+    # Otherwise, count the errors of the clients that the promise is about. A client is named by its path.
     promised_paths = [figures.recorded.fill_placeholders(path) for path in broken.terms.paths]
     reasons = Counter[str]()
     for error in figures.errors:
@@ -167,7 +178,7 @@ def _advise_lowering(settings: Sequence[str], lowest_accepted: str = "") -> list
     return [*sentences, SHORTER_TIMEOUT_CAUTION]
 
 
-def add_too_long_timeout(diagnosis: Diagnosis, broken: Verdict, figures: RoundFigures, settings: Any) -> Diagnosis:
+def _add_too_long_timeout(diagnosis: Diagnosis, broken: Verdict, figures: RoundFigures, settings: Any) -> Diagnosis:
     """Name a timeout that alone exceeds the limit, unless it already accounts for a stage."""
     least_ms = max((fact.ms or 0 for fact in broken.facts_about(What.FIXED_WAIT)), default=0)
     already_advised = SHORTER_TIMEOUT_CAUTION in diagnosis.fixes
@@ -188,7 +199,7 @@ def _where_to_look(figures: RoundFigures, stages: Sequence[OutageStage], is_sing
     failover = figures.failover
     victims = join_names(victims_of(figures.recorded))
     led_during_fault = failover.leader_ms is not None and failover.leader_ms < (failover.undone_ms or float("inf"))
-    failed_over = led_during_fault and not failover.restarted
+    failed_over = led_during_fault and not failover.old_leader_led_again
     if stages and failover.leader_was_hit and not failed_over:
         return f"No other server took over from {victims}. Check that your failover reacts to this fault in time."
     if is_single_point:

@@ -18,7 +18,7 @@ from chaosblink.report.rounds.figures import RoundFigures
 from chaosblink.report.rounds.recovery import Failover
 from chaosblink.report.wording import component_class
 
-CLIENTS, FAULT, OTHER = "clients", "fault", "other"
+CLIENTS_STAGE, FAULT_STAGE, OTHER_STAGE = "clients", "fault", "other"
 """The stages without a `FailoverWait`: the clients' pools or the application, the fault's length, and the rest."""
 MIN_STAGE_MS = 150.0
 """A shorter stage counts to the one before it, because the probers are hardly more precise."""
@@ -31,7 +31,7 @@ class OutageStage:
     """One stage of an outage, in ms after the fault. `cause` is the sentence of the wait that accounts for it."""
 
     stage: str
-    """What the stage waits for: LEADER, WRITES, PROXY, CLIENTS, FAULT or OTHER."""
+    """What it waits for: one of the constants that end in _STAGE."""
     start_ms: float
     end_ms: float
     words: str
@@ -61,20 +61,20 @@ def divide_into_stages(worst: RoundDowntime[RoundFigures]) -> list[OutageStage]:
 
     Each stage begins as unexplained, except the fault itself and the recovery from it.
     """
-    start_ms, back_ms = worst.outage.spans[0]
-    later_ms = worst.ms - (back_ms - start_ms)
+    start_ms, back_ms = worst.outage.spans[0]  # at `back_ms`, writes succeeded again
+    later_ms = worst.ms - (back_ms - start_ms)  # the length of all later interruptions
     stages: list[OutageStage] = []
     for milestone in _milestones(worst, back_ms):
         if milestone.end_ms is None or (_writes_never_returned(worst) and milestone.end_ms >= back_ms):
             continue
         end_ms = min(milestone.end_ms, back_ms)
         if end_ms - start_ms >= MIN_STAGE_MS:
-            unexplained = milestone.stage != FAULT
+            unexplained = milestone.stage != FAULT_STAGE
             stages.append(OutageStage(milestone.stage, start_ms, end_ms, milestone.words, unexplained=unexplained))
             start_ms = end_ms
     if back_ms - start_ms >= MIN_STAGE_MS or not stages:
         stages.append(_final_stage(worst, stages, start_ms, back_ms))
-    else:
+    else:  # the rest is too short for a stage of its own
         stages[-1] = replace(stages[-1], end_ms=back_ms)
     return stages + _later_stages(worst, back_ms, later_ms)
 
@@ -88,31 +88,36 @@ def _later_stages(worst: RoundDowntime[RoundFigures], back_ms: float, later_ms: 
     """Return the stages of the interruptions after the first, which ended at `back_ms`. They last `later_ms` in all.
 
     An interruption that lasted until we undid the fault is put down to the fault. All others are one unexplained stage.
+    Only the lengths of these stages are exact, because each may stand for several interruptions.
     """
     spans = worst.outage.spans
     undone_ms = worst.round.failover.undone_ms or 0.0
-    until_undo_ms = sum(undone_ms - start for start, end in spans if back_ms <= start < undone_ms <= end)
     unexplained_spans = [(start, end) for start, end in spans if start >= back_ms]
+    spans_at_undo = [(start, end) for start, end in unexplained_spans if start < undone_ms <= end]
+    until_undo_ms = sum(undone_ms - start for start, _ in spans_at_undo)
+
     stages = []
-    next_ms = back_ms
+    next_start_ms = back_ms
     remaining_ms = later_ms
     if MIN_STAGE_MS <= until_undo_ms <= remaining_ms:
-        unexplained_spans = [(start, end) for start, end in unexplained_spans if not start < undone_ms <= end]
+        unexplained_spans = [span for span in unexplained_spans if span not in spans_at_undo]
         words = "in a later interruption until the fault ended"
-        stages.append(OutageStage(FAULT, next_ms, next_ms + until_undo_ms, words))
-        next_ms += until_undo_ms
+        stages.append(OutageStage(FAULT_STAGE, next_start_ms, next_start_ms + until_undo_ms, words))
+        next_start_ms += until_undo_ms
         remaining_ms -= until_undo_ms
 
+        # The rest of that interruption is the recovery from the fault.
         recovered_ms = next(end for _, end in spans if end >= undone_ms)
         recovery_ms = min(remaining_ms, recovered_ms - undone_ms)
         if recovery_ms >= 1:
-            stages.append(OutageStage(OTHER, next_ms, next_ms + recovery_ms, _RECOVERY_WORDS))
-            next_ms += recovery_ms
+            stages.append(OutageStage(OTHER_STAGE, next_start_ms, next_start_ms + recovery_ms, _RECOVERY_WORDS))
+            next_start_ms += recovery_ms
             remaining_ms -= recovery_ms
     if remaining_ms >= 1:
         if unexplained_spans:  # the report searches the logs of this stage, so it begins at the longest interruption
-            next_ms, _ = max(unexplained_spans, key=lambda span: span[1] - span[0])
-        stages.append(OutageStage(OTHER, next_ms, next_ms + remaining_ms, "in later interruptions", unexplained=True))
+            next_start_ms, _ = max(unexplained_spans, key=lambda span: span[1] - span[0])
+        end_ms = next_start_ms + remaining_ms
+        stages.append(OutageStage(OTHER_STAGE, next_start_ms, end_ms, "in later interruptions", unexplained=True))
     return stages
 
 
@@ -126,19 +131,21 @@ def _milestones(worst: RoundDowntime[RoundFigures], back_ms: float) -> list[_Mil
 
     undo_came_first = failover.undone_ms is not None and failover.undone_ms < min(leader_ms or math.inf, back_ms)
     fault_words = f"until the fault ended{' without a failover' if failover.leader_was_hit else ''}"
-    fault_ended = _Milestone(FAULT, failover.undone_ms if undo_came_first else None, fault_words)
+    fault_ended = _Milestone(FAULT_STAGE, failover.undone_ms if undo_came_first else None, fault_words)
     if leader_ms is None:
         return [fault_ended]
 
     proxy = next((wait.proxy for wait in waits_in_stage(failover, PROXY_STAGE) if wait.proxy), "")
     proxy_words = f"until {proxy} followed" if proxy else "until new connections reached it"
     clients = "the application" if is_application else "the clients' pools"
+    # Only once new connections are known to work can the rest of the outage be put down to the clients.
+    clients_followed_ms = None if failover.new_connections_ms is None else back_ms
     return [
         fault_ended,
         _Milestone(LEADER_STAGE, leader_ms, _leader_words(failover)),
-        _Milestone(WRITES_STAGE, failover.accepted_ms, "until it acknowledged a write"),
-        _Milestone(PROXY_STAGE, failover.followed_ms, proxy_words),
-        _Milestone(CLIENTS, None if failover.followed_ms is None else back_ms, f"until {clients} followed"),
+        _Milestone(WRITES_STAGE, failover.late_first_ack_ms, "until it acknowledged a write"),
+        _Milestone(PROXY_STAGE, failover.new_connections_ms, proxy_words),
+        _Milestone(CLIENTS_STAGE, clients_followed_ms, f"until {clients} followed"),
     ]
 
 
@@ -148,21 +155,21 @@ def _leader_words(failover: Failover) -> str:
     follower = f"a {roles[-1]}" if len(roles) == 2 else "another server"
     if failover.planned:
         return f"until {follower} had taken over"
-    return "until the old leader led again" if failover.restarted else f"until {follower} led"
+    return "until the old leader led again" if failover.old_leader_led_again else f"until {follower} led"
 
 
 def _final_stage(
-    worst: RoundDowntime[RoundFigures], before: list[OutageStage], start_ms: float, end_ms: float
+    worst: RoundDowntime[RoundFigures], earlier_stages: list[OutageStage], start_ms: float, end_ms: float
 ) -> OutageStage:
     """Return the part of the first outage after the last recorded moment."""
     if _writes_never_returned(worst):
-        no_leader = worst.round.failover.leader_was_hit and not before
+        no_leader = worst.round.failover.leader_was_hit and not earlier_stages
         words = "in which no server took over" if no_leader else "in which writes did not return"
-    elif before and before[-1].stage == FAULT:
-        return OutageStage(OTHER, start_ms, end_ms, _RECOVERY_WORDS)
+    elif earlier_stages and earlier_stages[-1].stage == FAULT_STAGE:
+        return OutageStage(OTHER_STAGE, start_ms, end_ms, _RECOVERY_WORDS)
     else:
         words = UNTIL_BACK_WORDS
-    return OutageStage(OTHER, start_ms, end_ms, words, unexplained=True)
+    return OutageStage(OTHER_STAGE, start_ms, end_ms, words, unexplained=True)
 
 
 def waits_in_stage(failover: Failover, stage: str) -> list[FailoverWait]:

@@ -124,39 +124,39 @@ class Canvas:
         place = f'x="{left:.1f}" y="{top:.1f}" width="{right - left:.1f}" height="{height:.1f}"'
         self._parts.append(f'<rect {place} fill="var(--{colour})"/>')
 
-    def line(self, points: Sequence[Point], look: Style, thickness: float = 1) -> None:
+    def line(self, points: Sequence[Point], style: Style, thickness: float = 1) -> None:
         """Connect points; a single one becomes a dot."""
         if len(points) == 1:
-            self.marks(points, Style(look.colour, shape="dot"))
+            self.marks(points, Style(style.colour, shape="dot"))
         elif points:
             path = " ".join(f"{x:.1f} {y:.1f}" for x, y in points)
-            stroke = f'stroke="var(--{look.colour})" stroke-width="{thickness}" stroke-dasharray="{look.dashes}"'
+            stroke = f'stroke="var(--{style.colour})" stroke-width="{thickness}" stroke-dasharray="{style.dashes}"'
             self._parts.append(f'<path d="M{path}" fill="none" {stroke} stroke-linejoin="round"/>')
 
-    def marks(self, points: Iterable[Point], look: Style) -> None:
+    def marks(self, points: Iterable[Point], style: Style) -> None:
         """Draw a mark at each point."""
-        if look.shape == "dot":  # there are thousands, and a line without length is short to write
+        if style.shape == "dot":  # there are thousands, and a line without length is short to write
             path = "".join(f"M{x:.1f} {y:.1f}h0" for x, y in points)
-            paint = f'stroke="var(--{look.colour})" stroke-width="2.6" stroke-linecap="round" opacity="0.6"'
+            paint = f'stroke="var(--{style.colour})" stroke-width="2.6" stroke-linecap="round" opacity="0.6"'
         else:
-            path = "".join(f"M{x:.1f} {y:.1f}{SHAPES[look.shape]}" for x, y in points)
-            paint = f'fill="var(--{look.colour})"'
+            path = "".join(f"M{x:.1f} {y:.1f}{SHAPES[style.shape]}" for x, y in points)
+            paint = f'fill="var(--{style.colour})"'
         self._parts.append(f'<path d="{path}" {paint}/>')
 
-    def legend(self, looks: dict[str, Style]) -> None:
-        """Name the looks, in as many rows as they need."""
+    def legend(self, styles: dict[str, Style]) -> None:
+        """Name the styles, in as many rows as they need."""
         sample_width, gap, row_height = 24, 14, 16  # pixels
         x = math.inf  # so that the first entry begins a row
         y = 0.0
-        for name, look in looks.items():
+        for name, style in styles.items():
             if x + sample_width + text_width(name) > self.width:
                 top, _ = self.reserve_height(row_height)
                 x = 0
                 y = top + 7
-            if look.shape:
-                self.marks([(x + 10, y)], look)
+            if style.shape:
+                self.marks([(x + 10, y)], style)
             else:
-                self.line([(x, y), (x + 20, y)], look, 2)
+                self.line([(x, y), (x + 20, y)], style, 2)
             self.text(x + sample_width, y + 4, name)
             x += sample_width + text_width(name) + gap
         self.reserve_height(8)

@@ -1,21 +1,19 @@
-"""Draws the report's graphs of one round over time: its clients' outages, latencies, CPU use and the machine's speed.
+"""Draws three graphs of one round over time: its clients' outages, the servers' CPU use, and the machine's speed.
 
-A round is one injection of a fault, which took effect at `t0` (ns). It has thousands of operations, so they are first
-sorted into bins of time. A path is one measuring client, such as `postgresql/fresh`.
-
-Each graph has a function `draw`, which `render_graph` calls once for a wide and once for a narrow canvas. `x` and `y`
-are `Scale`s, which turn values into pixels.
+A round is one injection of a fault, which took effect at `t0` (ns). Each graph has a function `draw`, which
+`render_graph` calls once for a wide and once for a narrow canvas. `x` is a `Scale`, which turns seconds into pixels.
+Colours are named as in report.css.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from statistics import fmean
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.client_outage import outage_of
-from chaosblink.judgement.checkers.facts import join_names as listed
+from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.failures import spans_to_clock_ns
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.slowness import Slowness, slow_or_stalled_spans
@@ -33,6 +31,14 @@ from chaosblink.report.graphs.time_series import (
 from chaosblink.report.rounds.outages import format_outage
 from chaosblink.report.wording import component_class
 
+_SERVED, _FAILED, _DOWN = "served", "some requests failed", "down"
+_BAR_BY_STATE = {_SERVED: (3, "ok"), _FAILED: (6, "unknown"), _DOWN: (11, "fail")}
+"""Thickness and colour of the bars in a client's lane. A later one covers an earlier one."""
+_LANE_HEIGHT_PX = 28
+_MAX_COMPONENTS = 5
+"""How many components (products) the graph of CPU use shows."""
+_SLOWNESS_STYLES = {"slowness": Style("ink"), "slow from here": Style("unknown", dashes="4 3")}
+
 
 def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 1000.0) -> list[DataPoint]:
     """Return the percent of one core that each component uses in each bin: {at, name, percent}.
@@ -46,11 +52,11 @@ def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 1000.0) -
     sums: dict[tuple[float, str], float] = defaultdict(float)
     for instance, used in samples.items():
         for at, percents in group_into_bins(used, t0, bin_ms):
-            sums[at, component_of(instance)] += fmean(percents)
+            sums[at, _component_of_server(instance)] += fmean(percents)
     return [{"at": at, "name": name, "percent": round(percent, 1)} for (at, name), percent in sorted(sums.items())]
 
 
-def component_of(instance: str) -> str:
+def _component_of_server(instance: str) -> str:
     """Return the component of a server: `ledger` for `ledger-1`.
 
     If a product runs as several replica sets, a server's name also has its first role, as in `ledger-master-0`.
@@ -59,20 +65,11 @@ def component_of(instance: str) -> str:
     return first if component_class(first).has_sets else instance.rsplit("-", 1)[0]
 
 
-_SERVED, _FAILED, _DOWN = "served", "some requests failed", "down"
-_BAR_BY_STATE = {_SERVED: (3, "ok"), _FAILED: (6, "unknown"), _DOWN: (11, "fail")}
-"""Thickness and colour of a lane's bars. A later one covers an earlier one."""
-_MAX_COMPONENTS = 5
-"""How many components the graph of CPU use shows."""
-_SLOWNESS_STYLES = {"slowness": Style("ink"), "slow from here": Style("unknown", "4 3")}
-_LANE_HEIGHT_PX = 28
-
-
-def downtime_graph(recorded: Round, view: TimeAxis, in_focus: Collection[str]) -> Graph:
+def downtime_graph(recorded: Round, axis: TimeAxis, in_focus: Collection[str]) -> Graph:
     """Draw a horizontal lane for each client that had trouble, or is `in_focus` because the experiment is about it."""
     bars = {}  # by the lane's label and then by state, the spans in ns
     for path, client in recorded.clients.items():
-        outage = outage_of(client, view.t0)
+        outage = outage_of(client, axis.t0)
         failed = [(op.start, op.end) for op in client.operations if op.outcome != "ok"]
         if path in in_focus or outage.spans or failed:
             # The client's normal pauses between two operations must not show as gaps in its bar.
@@ -82,68 +79,73 @@ def downtime_graph(recorded: Round, view: TimeAxis, in_focus: Collection[str]) -
             bars[f"{label}; {len(failed):,} of {len(client.operations):,} failed"] = {
                 _SERVED: merge_spans(((op.start, op.end) for op in client.operations), usual_pause_ns),
                 _FAILED: merge_spans(failed),
-                _DOWN: spans_to_clock_ns(outage.spans, view.t0),
+                _DOWN: spans_to_clock_ns(outage.spans, axis.t0),
             }
 
     def draw(canvas: Canvas) -> None:
         canvas.legend({state: Style(colour, shape="square") for state, (_, colour) in _BAR_BY_STATE.items()})
-        x, top, _ = view.frame(canvas, _LANE_HEIGHT_PX * len(bars))
+        x, top, _ = axis.frame(canvas, _LANE_HEIGHT_PX * len(bars))
         for lane, (label, by_state) in enumerate(bars.items()):
             y = top + _LANE_HEIGHT_PX * lane
             canvas.text(x.start + 4, y + 12, label)
             for state, (thickness, colour) in _BAR_BY_STATE.items():
                 for start, end in by_state[state]:
-                    left, right = x(seconds_after(start, view.t0)), x(seconds_after(end, view.t0))
+                    left, right = x(seconds_after(start, axis.t0)), x(seconds_after(end, axis.t0))
                     canvas.bar(left, max(right, left + 1), y + 21 - thickness / 2, thickness, colour)
 
     note = "No other client was down or had a failure." if len(bars) < len(recorded.clients) else ""
     return render_graph("When each client was down", "; ".join(bars), draw, note)
 
 
-def cpu_graph(recorded: Round, view: TimeAxis) -> Graph | None:
+def cpu_graph(recorded: Round, axis: TimeAxis) -> Graph | None:
     """Draw the CPU that the busiest components use; None when no sample was taken."""
-    rows = cpu_by_component(recorded.events, view.t0)
-    if not rows:
+    points = cpu_by_component(recorded.events, axis.t0)
+    if not points:
         return None
     used: dict[str, float] = defaultdict(float)
-    for row in rows:
-        used[row["name"]] += row["percent"]
+    for point in points:
+        used[point["name"]] += point["percent"]
     names = sorted(used, key=lambda name: (-used[name], name))[:_MAX_COMPONENTS]
-    rows = [row for row in rows if row["name"] in names]
-    peaks = (f"{name} {max(row['percent'] for row in rows if row['name'] == name):.0f} %" for name in names)
+    points = [point for point in points if point["name"] in names]
+    peaks = (f"{name} {max(point['percent'] for point in points if point['name'] == name):.0f} %" for name in names)
     return render_graph(
         "CPU of the busiest components",
         f"Highest use of one core: {', '.join(peaks)}",
-        lambda canvas: draw_time_series(canvas, view, rows, "percent", line_styles(names)),
+        lambda canvas: draw_time_series(canvas, axis, points, "percent", line_styles(names)),
         "Percent of one core, for all instances together.",
     )
 
 
-def slowness_graph(recorded: Round, view: TimeAxis) -> Graph | None:
+def slowness_graph(recorded: Round, axis: TimeAxis) -> Graph | None:
     """Draw how slow the test machine was, with a bar wherever that keeps times from counting; None without samples."""
     slowness = Slowness(recorded.events)
-    curve = [(seconds_after(at, view.t0), value) for at, value in slowness.curve() if value]
-    rows: list[DataPoint] = [{"at": at, "name": "slowness", "value": value} for at, value in curve]
-    if not rows:
+    curve = [(seconds_after(at, axis.t0), value) for at, value in slowness.curve() if value]
+    points: list[DataPoint] = [{"at": at, "name": "slowness", "value": value} for at, value in curve]
+    if not points:
         return None
-    worst = max(row["value"] for row in rows)
-    rows += [{"at": at, "name": "slow from here", "value": slowness.limit} for at in (view.start, view.end)]
-    slow_spans = [
-        (seconds_after(start, view.t0), seconds_after(end, view.t0)) for start, end in slow_or_stalled_spans(recorded)
-    ]
-    slow_spans = [(max(start, view.start), min(end, view.end)) for start, end in slow_spans]
-    slow_spans = [(start, end) for start, end in slow_spans if start < end]
+    worst = max(point["value"] for point in points)
+    points += [{"at": at, "name": "slow from here", "value": slowness.limit} for at in (axis.start, axis.end)]
+    slow_spans = list(_clipped_to_axis(slow_or_stalled_spans(recorded), axis))
 
     def draw(canvas: Canvas) -> None:
-        x, top, _ = draw_time_series(canvas, view, rows, "value", _SLOWNESS_STYLES)
+        x, top, _ = draw_time_series(canvas, axis, points, "value", _SLOWNESS_STYLES)
         for start, end in slow_spans:
             canvas.bar(x(start), max(x(end), x(start) + 1), top, 6, "unknown")
 
-    when = listed([f"from {start:.1f} to {end:.1f} s" for start, end in slow_spans])
+    when = join_names([f"from {start:.1f} to {end:.1f} s" for start, end in slow_spans])
     meaning = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "It was never slow."
     if not recorded.rules.slow_stretches:
         meaning = "An older BlinkChaos judged this round, and used only the machine's speed before the fault."
     elif control := recorded.settings.get("control"):  # a control measurement under the lightest load
-        meaning += f" The load was dropped to the lightest at {seconds_after(control['at'], view.t0):.1f} s."
+        meaning += f" The load was dropped to the lightest at {seconds_after(control['at'], axis.t0):.1f} s."
     note = f"At 2, work takes twice as long as on our reference machine. {meaning}"
     return render_graph("Slowness of the machine", f"Work took up to {worst:.1f} times as long", draw, note)
+
+
+def _clipped_to_axis(spans_ns: Iterable[tuple[int, int]], axis: TimeAxis) -> Iterator[tuple[float, float]]:
+    """Yield the part of each span that lies on the axis, in seconds after the fault."""
+    for start_ns, end_ns in spans_ns:
+        start = max(seconds_after(start_ns, axis.t0), axis.start)
+        end = min(seconds_after(end_ns, axis.t0), axis.end)
+        if start < end:
+            yield start, end

@@ -43,16 +43,16 @@ def _last_moment_ms(row: ServiceOutage) -> float:
 
 def _styles_in_use(rows: Sequence[ServiceOutage]) -> dict[str, Style]:
     """Return the entries of the legend, for only what these rows show."""
-    looks = {}
+    styles = {}
     if any(row.outage.spans and not row.is_late for row in rows):
-        looks["down"] = _IN_TIME
+        styles["down"] = _IN_TIME
     if any(row.is_late for row in rows):
-        looks["down for too long"] = _LATE
+        styles["down for too long"] = _LATE
     if any(row.limit_at_ms for row in rows):
-        looks["limit"] = _LIMIT
+        styles["limit"] = _LIMIT
     if any(row.stages_ms for row in rows):
-        looks["chosen stage"] = _STAGE
-    return looks
+        styles["chosen stage"] = _STAGE
+    return styles
 
 
 def _draw_row(canvas: Canvas, x: Scale, top: float, row: ServiceOutage) -> None:

@@ -28,6 +28,11 @@ _GAP_IN_BINS = 1.5
 _LEVELS_PER_DECADE = 20
 """How many rows of marks fit between two powers of ten on the latency axis."""
 
+_MARK_WIDTH_PX = 2
+"""Pixels within which the marks of failures are merged."""
+_FAILURE_STYLES = {"fail": Style("fail", shape="cross"), "unknown": Style("unknown", shape="diamond")}
+"""The marks by an operation's outcome."""
+
 
 def latency_by_bin(operations: Iterable[Operation], t0: int, bin_ms: float) -> list[DataPoint]:
     """Return the median and the slowest success of each bin: {at, median, slowest}, milliseconds over seconds.
@@ -35,8 +40,8 @@ def latency_by_bin(operations: Iterable[Operation], t0: int, bin_ms: float) -> l
     Bins without a success become one row of None, which breaks the line, so that only measured values are drawn.
     """
     rows: list[DataPoint] = []
-    took = ((op.start, _latency_ms(op)) for op in operations if op.outcome == "ok")
-    for at, values in group_into_bins(took, t0, bin_ms):
+    latencies = ((op.start, _latency_ms(op)) for op in operations if op.outcome == "ok")
+    for at, values in group_into_bins(latencies, t0, bin_ms):
         if rows and at - rows[-1]["at"] > _GAP_IN_BINS * bin_ms / 1000:
             rows.append({"at": at - bin_ms / 1000, "median": None, "slowest": None})
         rows.append({"at": at, "median": round(median(values), 2), "slowest": round(max(values), 2)})
@@ -66,16 +71,12 @@ def _latency_ms(operation: Operation) -> float:
     return max((operation.end - operation.start) / 1e6, 0.1)
 
 
-_FAILURE_STYLES = {"fail": Style("fail", shape="cross"), "unknown": Style("unknown", shape="diamond")}
-_MARK_WIDTH_PX = 2
-"""Pixels within which the marks of failures are merged."""
-
-
-def latency_graph(recorded: Round, view: TimeAxis, path: str) -> Graph:
+def latency_graph(recorded: Round, axis: TimeAxis, path: str) -> Graph:
     """Draw the latency of one path: median and slowest success of each bin, and all that did not succeed."""
     operations = recorded.operations_on(path)
-    rows = latency_by_bin(operations, view.t0, _bin_ms(recorded, path))
-    unbroken = [list(stretch) for gap, stretch in groupby(rows, key=lambda row: row["median"] is None) if not gap]
+    rows = latency_by_bin(operations, axis.t0, _bin_ms(recorded, path))
+    # The line is drawn in stretches, between the rows that stand for a gap.
+    stretches = [list(group) for is_gap, group in groupby(rows, key=lambda row: row["median"] is None) if not is_gap]
     # The logarithmic axis runs from 10**lowest to 10**highest ms.
     powers = [math.log10(_latency_ms(op)) for op in operations] or [0]
     lowest = math.floor(min(powers))
@@ -83,16 +84,17 @@ def latency_graph(recorded: Round, view: TimeAxis, path: str) -> Graph:
 
     def draw(canvas: Canvas) -> None:
         canvas.legend(_FAILURE_STYLES)
-        x, top, bottom = view.frame(canvas, PLOT_HEIGHT_PX)
+        x, top, bottom = axis.frame(canvas, PLOT_HEIGHT_PX)
         y = Scale(10**lowest, 10**highest, bottom, top, logarithmic=True)
         canvas.y_axis(y, x.start)
-        canvas.marks([(x(row["at"]), y(row["slowest"])) for each in unbroken for row in each], Style("ok", shape="dot"))
-        for stretch in unbroken:
-            canvas.line([(x(row["at"]), y(row["median"])) for row in stretch], Style("ok"), 1.2)
-        mark_width_s = _MARK_WIDTH_PX * (view.end - view.start or 1) / (x.end - x.start)
-        missed = failure_marks(operations, view.t0, mark_width_s)
-        for outcome, look in _FAILURE_STYLES.items():
-            canvas.marks([(x(row["at"]), y(row["ms"])) for row in missed if row["outcome"] == outcome], look)
+        slowest = [(x(row["at"]), y(row["slowest"])) for stretch in stretches for row in stretch]
+        canvas.marks(slowest, Style("ok", shape="dot"))
+        for stretch in stretches:
+            canvas.line([(x(row["at"]), y(row["median"])) for row in stretch], Style("ok"), thickness=1.2)
+        mark_width_s = _MARK_WIDTH_PX * (axis.end - axis.start or 1) / (x.end - x.start)
+        failures = failure_marks(operations, axis.t0, mark_width_s)
+        for outcome, style in _FAILURE_STYLES.items():
+            canvas.marks([(x(row["at"]), y(row["ms"])) for row in failures if row["outcome"] == outcome], style)
 
     failed = sum(op.outcome == "fail" for op in operations)
     unknown = sum(op.outcome == "unknown" for op in operations)

@@ -17,6 +17,16 @@ from chaosblink.report.graphs.canvas import Canvas, Scale, Style, is_number, tic
 
 MIN_BIN_MS = 100.0
 """The width of the narrowest bin."""
+
+PLOT_HEIGHT_PX = 130
+_LEFT_MARGIN_PX = 44
+"""Pixels left of every time axis, so that the graphs of a round are aligned."""
+_MIN_SHADE_S = 0.05
+"""The shortest time that is shaded as the fault."""
+_LINE_COLOURS = 7
+"""report.css has the colours `line1` to `line7`."""
+_DASHES = ["none", "5 2", "2 2", "8 3", "1 2", "6 2 1 2", "3 3"]
+"""As many patterns for SVG's `stroke-dasharray`."""
 DataPoint = dict[str, Any]
 """One point of a graph. `at` is its time in seconds after t0."""
 T = TypeVar("T")
@@ -33,16 +43,6 @@ def group_into_bins(values: Iterable[tuple[int, T]], t0: int, bin_ms: float) -> 
     for at, value in values:
         bins[math.floor((at - t0) / 1e6 / bin_ms)].append(value)
     return [(round((index + 0.5) * bin_ms / 1000, 4), in_bin) for index, in_bin in sorted(bins.items())]
-
-
-_DASHES = ["none", "5 2", "2 2", "8 3", "1 2", "6 2 1 2", "3 3"]
-PLOT_HEIGHT_PX = 130
-_LEFT_MARGIN_PX = 44
-"""Pixels left of every time axis, so that the graphs of a round are aligned."""
-_MIN_SHADE_S = 0.05
-"""The shortest time that is shaded as the fault."""
-_LINE_COLOURS = 7
-"""report.css has the colours `line1` to `line7`, and _DASHES has as many patterns."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,27 +84,29 @@ def time_axis_of(recorded: Round, redundant_ms: float | None) -> TimeAxis | None
 
 
 def draw_time_series(
-    canvas: Canvas, view: TimeAxis, rows: list[DataPoint], field: str, looks: dict[str, Style]
+    canvas: Canvas, axis: TimeAxis, points: list[DataPoint], field: str, styles: dict[str, Style]
 ) -> tuple[Scale, float, float]:
-    """Draw `field` of the rows over time, with one line for each `name`. Return the x scale, the top and the bottom."""
-    shown = [row for row in rows if view.start - 1 <= row["at"] <= view.end + 1 and is_number(row[field])]
-    values = [0, *(row[field] for row in shown)]  # the axis always includes zero
+    """Draw `field` of the points over time, with one line for each `name`. Return the x scale, top and bottom."""
+    shown = [point for point in points if axis.start - 1 <= point["at"] <= axis.end + 1 and is_number(point[field])]
+    values = [0, *(point[field] for point in shown)]  # the axis always includes zero
     low = min(values)
     high = max(values)
     step = tick_step(high - low, most=4)
-    canvas.legend(looks)
-    x, top, bottom = view.frame(canvas, PLOT_HEIGHT_PX)
+    canvas.legend(styles)
+    x, top, bottom = axis.frame(canvas, PLOT_HEIGHT_PX)
     y = Scale(step * math.floor(low / step), step * max(math.ceil(high / step), 1), bottom, top)
     canvas.y_axis(y, x.start)
-    for name, look in looks.items():
-        canvas.line(sorted((x(row["at"]), y(row[field])) for row in shown if row["name"] == name), look, 1.5)
+    for name, style in styles.items():
+        canvas.line(
+            sorted((x(point["at"]), y(point[field])) for point in shown if point["name"] == name), style, thickness=1.5
+        )
     return x, top, bottom
 
 
 def line_styles(names: list[str]) -> dict[str, Style]:
     """Give each name a colour and dashes, so that lines differ without colours too."""
-    looks = {}
+    styles = {}
     for position, name in enumerate(names):
         lap, colour = divmod(position, _LINE_COLOURS)  # when the colours repeat, each gets the next pattern of dashes
-        looks[name] = Style(f"line{colour + 1}", _DASHES[(colour + lap) % len(_DASHES)])
-    return looks
+        styles[name] = Style(f"line{colour + 1}", _DASHES[(colour + lap) % len(_DASHES)])
+    return styles

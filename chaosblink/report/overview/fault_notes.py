@@ -104,7 +104,7 @@ def describe_brief_freeze(rounds: Sequence[RoundFigures]) -> Iterator[str]:
     waits_for_leader = [wait for wait in rounds[0].failover.waits if wait.stage == LEADER_STAGE]
     setting_names = dict.fromkeys(name for wait in waits_for_leader for name in wait.settings)
     timeout = f"timeout ({', '.join(setting_names)})" if setting_names else "timeout"
-    if any(figures.failover.leader and not figures.failover.restarted for figures in rounds):
+    if any(figures.failover.leader and not figures.failover.old_leader_led_again for figures in rounds):
         result = f"was replaced when its {timeout} ran out"
     else:
         result = f"was not replaced: its {timeout} did not run out"

@@ -1,10 +1,9 @@
 """Words what a round has recorded about the cause of a broken promise. It quotes the servers, and guesses nothing.
 
-A round is one injection of a fault, at `fault_at` (ns), and victims are the servers that it hit. Its `Failover` has the
-moments of the failover, in ms after the fault. A store is one replicated database, and a path is one measuring client.
-A stock client is a client library with its default settings; its operations are in `recorded.applications`.
+A round (`recorded`) is one injection of a fault, at `fault_at` (ns), and victims are the servers that it hit. Its
+`Failover` has moments in ms after the fault. A promise is an assertion about the experiment.
 
-SERVER_STATES_EVENT events are snapshots of all servers, taken at the end of the fault and at the end of the round.
+A round has snapshots of all servers' states, taken at the end of the fault and at the end of the round.
 """
 
 from __future__ import annotations
@@ -15,20 +14,18 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from chaosblink.history import SERVER_STATES_EVENT, Operation, WallClock, client_kind_of, store_of
+from chaosblink.history import SERVER_STATES_EVENT, WallClock
 from chaosblink.judgement.checkers.facts import join_names
-from chaosblink.judgement.checkers.maintenance import maintenance_data as maintenance_facts
+from chaosblink.judgement.checkers.maintenance import maintenance_data
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.recording.files import LOST_WRITES, WALL_EVENTS
+from chaosblink.report.rounds.hung_clients import advice_for_hung_clients
 from chaosblink.report.rounds.losses import Loss, losses_of
 from chaosblink.report.rounds.recovery import Failover, stores_with_victims
 from chaosblink.report.rounds.turnover import FailedLogins, failed_logins
-from chaosblink.report.wording import component_class
 
-_STUCK_MS = 5000.0
-"""A write that still waits this long after new connections work again is not just late."""
 _MAX_OBSTACLES = 3
 """The most obstacles to a recovery that are quoted."""
 
@@ -59,11 +56,7 @@ def evidence_of_round(recorded: Round, failover: Failover) -> Evidence:
         return Evidence()
     lost = losses_of(recorded)
     errors = _server_errors(recorded)
-    remedies = list(
-        _clients_hung_by_power_loss(recorded)
-        if failover.traits.silent
-        else _clients_hung_on_old_leader(recorded, failover)
-    )
+    remedies = advice_for_hung_clients(recorded, failover)
     sentences = [
         *_describe_times_of_day(recorded, failover),
         *(loss.sentence for loss in lost),
@@ -72,12 +65,8 @@ def evidence_of_round(recorded: Round, failover: Failover) -> Evidence:
         *_describe_server_states(recorded),
         *_point_to_files(recorded),
     ]
-    obstacles = (
-        line
-        for event in recorded.events
-        if event.kind == SERVER_STATES_EVENT
-        for line in event.data.get("obstacles", ())
-    )
+    snapshots = (event.data for event in recorded.events if event.kind == SERVER_STATES_EVENT)
+    obstacles = (line for snapshot in snapshots for line in snapshot.get("obstacles", ()))
     return Evidence(
         sentences=sentences,
         losses=lost,
@@ -94,9 +83,8 @@ def evidence_of_round(recorded: Round, failover: Failover) -> Evidence:
 def _server_errors(recorded: Round) -> list[tuple[float, str]]:
     """Return the error messages that our clients got after the fault, each with its ms."""
     operations = (*recorded.operations, *recorded.patient)  # the timed clients, and the writers that are not timed
-    return [
-        ((op.end - recorded.fault_at) / 1e6, op.said) for op in operations if op.said and op.end > recorded.fault_at
-    ]
+    with_message = (op for op in operations if op.said and op.end > recorded.fault_at)
+    return [((op.end - recorded.fault_at) / 1e6, op.said) for op in with_message]
 
 
 def _normal_again_ms(recorded: Round) -> float:
@@ -104,7 +92,7 @@ def _normal_again_ms(recorded: Round) -> float:
 
     That is MIN_WINDOW_NS after the last disturbance: a missing server, a failed operation, or a change of role.
     """
-    redundant_ms = recorded.settings.get("redundant_ms")
+    redundant_ms = recorded.settings.get("redundant_ms")  # when every server was back
     if not (recorded.settings.get("normal_again") and isinstance(redundant_ms, int | float) and recorded.reverted_at):
         return math.inf
     all_back_by = max(recorded.reverted_at, recorded.fault_at + redundant_ms * 1e6)
@@ -140,7 +128,7 @@ def _describe_times_of_day(recorded: Round, failover: Failover) -> Iterator[str]
     """Yield a sentence with the main moments as times of day, so that the user can find them in logs."""
     if not (clock := WallClock.of_round(recorded.settings)):
         return
-    is_maintenance = maintenance_facts(recorded)  # the user's own command ran in place of a fault
+    is_maintenance = maintenance_data(recorded)  # the user's own command ran in place of a fault
     beginning = "The maintenance began" if is_maintenance else f"The fault hit {join_names(victims_of(recorded))}"
     later_ms = {f"{failover.leader} led": failover.leader_ms, "we ended the fault": failover.undone_ms}
     later = sorted((recorded.fault_at + int(ms * 1e6), what) for what, ms in later_ms.items() if ms is not None)
@@ -152,58 +140,6 @@ def _describe_times_of_day(recorded: Round, failover: Failover) -> Iterator[str]
 def _commonest_error(errors: list[tuple[float, str]]) -> Iterator[str]:
     for error, count in Counter(error for _, error in errors).most_common(1):
         yield f'The servers\' most frequent error ({count:,} x) was "{error}".'
-
-
-def _clients_hung_by_power_loss(recorded: Round) -> Iterator[str]:
-    """After a power loss, name the stock clients that hung on a dead connection, and the settings that they need."""
-    hung_by_store: dict[str, set[str]] = {}
-    for op in recorded.applications:
-        if op.path in recorded.clients and _hung_while_others_wrote(recorded, op):
-            hung_by_store.setdefault(store_of(op.path), set()).add(client_kind_of(op.path))
-    for store, clients in sorted(hung_by_store.items()):
-        yield (
-            f"{join_names(sorted(clients))} hung while other writes succeeded: a machine without power resets no "
-            f"connection. Clients need {component_class(store).advice().if_silent}."
-        )
-
-
-def _hung_while_others_wrote(recorded: Round, write: Operation) -> bool:
-    """Return whether a write kept waiting, under the fault, for _STUCK_MS after a later one had succeeded."""
-    stuck_ns = _STUCK_MS * 1e6
-    if write.end - write.start <= stuck_ns:
-        return False
-    waited_from = max(write.start, recorded.fault_at)
-    waited_until = min(write.end, recorded.reverted_at or write.end)
-    latest_end = waited_until - stuck_ns
-    earliest_end = latest_end - stuck_ns
-    successes = (op for op in recorded.all_writes if op.outcome == "ok" and store_of(op.path) == store_of(write.path))
-    return any(waited_from < op.start < op.end < latest_end and op.end > earliest_end for op in successes)
-
-
-def _clients_hung_on_old_leader(recorded: Round, failover: Failover) -> Iterator[str]:
-    """Name the stock clients whose write began before the failover, and hung for as long as the old leader did."""
-    if failover.leader_ms is None or failover.followed_ms is None or failover.undone_ms is None:
-        return
-    if failover.undone_ms - failover.followed_ms < _STUCK_MS:  # too short to tell a hung client from a late one
-        return
-    if not failover.leader_was_hit or failover.restarted or not failover.traits.hangs:
-        return
-    began_before = recorded.fault_at + min(failover.leader_ms, _STUCK_MS) * 1e6
-    fault_end = recorded.fault_at + failover.undone_ms * 1e6
-    hung = {op.path for op in recorded.applications if op.start < began_before and op.end > fault_end}
-    if not (clients := sorted(client_kind_of(path) for path in hung if store_of(path) == failover.store)):
-        return
-    waited = f"New connections reached {failover.leader}, but the open connections of {join_names(clients)} waited for"
-    if failover.traits.removes == "node":
-        yield (
-            f"{waited} the lost node. Give the clients a deadline for each query, because a proxy on that node "
-            "cannot close its connections."
-        )
-    else:
-        yield (
-            f"{waited} the old leader until we ended the fault. Give the clients a timeout, or let the proxy close "
-            "such connections (in HAProxy: on-marked-down shutdown-sessions, then a reload, not a restart)."
-        )
 
 
 def _describe_server_states(recorded: Round) -> Iterator[str]:

@@ -16,7 +16,7 @@ from math import inf
 
 from chaosblink.history import USER_PATH_PREFIX, Operation, WallClock, store_of
 from chaosblink.judgement.checkers.leaders import StoreLeadership, leadership_of
-from chaosblink.judgement.checkers.maintenance import maintenance_data as maintenance_facts
+from chaosblink.judgement.checkers.maintenance import maintenance_data
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.server_copies import LEADER_ROLES, compare_with_final_reads
 from chaosblink.judgement.impact.stages import victims_of
@@ -45,28 +45,28 @@ def losses_of(recorded: Round) -> list[Loss]:
     lost_by_store = dict(_lost_writes(recorded))
     if not lost_by_store:
         return []
-    hit_components = {
-        component: leadership_of(recorded, store) for store, component in stores_with_victims(recorded).items()
-    }
-    result = []
+    hit_stores = stores_with_victims(recorded)
+    leadership_by_component = {component: leadership_of(recorded, store) for store, component in hit_stores.items()}
+    losses = []
     for store, writes in lost_by_store.items():
         is_application = store.startswith(USER_PATH_PREFIX)  # which may keep its data in any of the stores
-        other_causes: list[str] = []
+        about_old_leader: list[str] = []
         unreplicated = set()
-        for component, group in hit_components.items():
-            if is_application or store == group.store:
-                other_causes += _describe_old_leaders_return(recorded, group, writes)
-                if _were_lost_with_victim(recorded, group, writes, lost_by_store.get(group.store, [])):
+        for component, leadership in leadership_by_component.items():
+            if is_application or store == leadership.store:
+                about_old_leader += _describe_old_leaders_return(recorded, leadership, writes)
+                store_lost = lost_by_store.get(leadership.store, [])
+                if _were_lost_with_victim(recorded, leadership, writes, store_lost):
                     unreplicated.add(component)
-        result.append(
+        losses.append(
             Loss(
                 store=store,
-                sentence=" ".join([_describe_time_of_day(recorded, store, writes), *other_causes]),
+                sentence=" ".join([_describe_time_of_day(recorded, store, writes), *about_old_leader]),
                 unreplicated=frozenset(unreplicated),
-                story=" ".join([_describe_who_acknowledged(recorded, store, writes), *other_causes]),
+                story=" ".join([_describe_who_acknowledged(recorded, store, writes), *about_old_leader]),
             )
         )
-    return result
+    return losses
 
 
 def _lost_writes(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:
@@ -74,9 +74,8 @@ def _lost_writes(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:
     written = recorded.all_writes
     leader_reads = [read for read in recorded.final_reads if read.role in LEADER_ROLES]
     for store in sorted({read.store for read in recorded.final_reads}):
-        if lost_ids := {
-            write_id for copy in compare_with_final_reads(written, leader_reads, store) for write_id in copy.lost
-        }:
+        copies = compare_with_final_reads(written, leader_reads, store)  # one for each server that was read
+        if lost_ids := {write_id for copy in copies for write_id in copy.lost}:
             yield store, [op for op in written if op.id in lost_ids and store_of(op.path) == store]
 
 
@@ -92,15 +91,14 @@ def _describe_time_of_day(recorded: Round, store: str, writes: list[Operation]) 
 
 def _describe_who_acknowledged(recorded: Round, store: str, writes: list[Operation]) -> str:
     """Say which servers acknowledged the lost writes, and when in relation to the fault."""
-    group = leadership_of(recorded, store)
-    servers = sorted({_acknowledged_by(group, op) for op in writes} - {""})
-    whole_store = (
-        f"The {store.removeprefix(USER_PATH_PREFIX)} application" if store.startswith(USER_PATH_PREFIX) else store
-    )
+    leadership = leadership_of(recorded, store)
+    servers = sorted({_acknowledged_by(leadership, op) for op in writes} - {""})
+    is_application = store.startswith(USER_PATH_PREFIX)
+    whole_store = f"The {store.removeprefix(USER_PATH_PREFIX)} application" if is_application else store
     who = " and ".join(servers) or whole_store
     first_s = (min(op.end for op in writes) - recorded.fault_at) / 1e9  # negative before the fault
     last_s = (max(op.end for op in writes) - recorded.fault_at) / 1e9
-    if maintenance_facts(recorded):  # the user's own command ran in place of a fault
+    if maintenance_data(recorded):  # the user's own command ran in place of a fault
         side = "before" if last_s < 0 else "into"
         return f"{who} acknowledged the last one {abs(last_s):.0f} s {side} the maintenance."
 
@@ -111,38 +109,42 @@ def _describe_who_acknowledged(recorded: Round, store: str, writes: list[Operati
     up_to_the_fault = first_s < 0 and abs(last_s) < 0.1
     if up_to_the_fault:
         return f"{who} acknowledged them in the last {max(-first_s, 0.1):.1f} s before the fault."
+    return f"{who} acknowledged them {_describe_span(first_s, last_s)} the fault."
+
+
+def _describe_span(first_s: float, last_s: float) -> str:
+    """Return words such as `between 1.0 and 2.5 s after`. Negative seconds are before the fault."""
     start, end = (f"{abs(at):.1f} s {'before' if at < 0 else 'after'}" for at in (first_s, last_s))
     if start == end:
-        when = start
-    elif (first_s < 0) == (last_s < 0):
-        when = f"between {abs(first_s):.1f} and {end}"
-    else:
-        when = f"from {start} to {end}"
-    return f"{who} acknowledged them {when} the fault."
+        return start
+    are_on_one_side = (first_s < 0) == (last_s < 0)
+    return f"between {abs(first_s):.1f} and {end}" if are_on_one_side else f"from {start} to {end}"
 
 
-def _describe_old_leaders_return(recorded: Round, group: StoreLeadership, writes: list[Operation]) -> Iterator[str]:
+def _describe_old_leaders_return(
+    recorded: Round, leadership: StoreLeadership, writes: list[Operation]
+) -> Iterator[str]:
     """Yield a sentence for the writes that were lost because the old leader came back."""
-    if (old := group.leader_at(recorded.fault_at)) is None:
+    if (old := leadership.leader_at(recorded.fault_at)) is None:
         return
-    start, end = _split_brain_after_return(recorded, group)
+    start, end = _split_brain_after_return(recorded, leadership)
     old_or_unknown = (old.server, "")
-    if late := sum(start <= op.end <= end and _acknowledged_by(group, op) in old_or_unknown for op in writes):
+    if late := sum(start <= op.end <= end and _acknowledged_by(leadership, op) in old_or_unknown for op in writes):
         yield f"{late:,} of them came after {old.server} had returned as a leader, beside its successor."
-    final_leaders = {term.server for term in group.observed_terms if group.lasts_to_end(term)}
+    final_leaders = {term.server for term in leadership.observed_terms if leadership.lasts_to_end(term)}
     if final_leaders == {old.server}:
-        for server in sorted(group.answers.keys() - {old.server}):
-            if count := sum(_acknowledged_by(group, op) == server for op in writes):
+        for server in sorted(leadership.answers.keys() - {old.server}):  # every other server of the store
+            if count := sum(_acknowledged_by(leadership, op) == server for op in writes):
                 yield f"{server} acknowledged {count:,} of them, and then {old.server} took the lead back without them."
 
 
-def _split_brain_after_return(recorded: Round, group: StoreLeadership) -> tuple[float, float]:
+def _split_brain_after_return(recorded: Round, leadership: StoreLeadership) -> tuple[float, float]:
     """Return from when to when a leader that had been down may have led beside its successor; `inf` if never.
 
     It begins when we last saw that leader down, because it may have taken writes before we saw it lead again.
     """
-    for overlap in group.two_leader_periods:
-        old_leaders_roles = group.answers[overlap.old]
+    for overlap in leadership.two_leader_periods:
+        old_leaders_roles = leadership.answers[overlap.old]  # what it answered when we polled it
         seen_down = [
             event.at
             for event in old_leaders_roles
@@ -154,30 +156,30 @@ def _split_brain_after_return(recorded: Round, group: StoreLeadership) -> tuple[
     return inf, inf
 
 
-def _acknowledged_by(group: StoreLeadership, op: Operation) -> str:
+def _acknowledged_by(leadership: StoreLeadership, op: Operation) -> str:
     """Return the name of the server that acknowledged a write; empty if that is not known.
 
     An operation has either the server's name, or the identity by which the server calls itself.
     """
-    return op.server if op.server in group.answers else group.server_by_identity.get(op.server, "")
+    return op.server if op.server in leadership.answers else leadership.server_by_identity.get(op.server, "")
 
 
 def _were_lost_with_victim(
-    recorded: Round, group: StoreLeadership, writes: list[Operation], store_lost: list[Operation]
+    recorded: Round, leadership: StoreLeadership, writes: list[Operation], store_lost: list[Operation]
 ) -> bool:
     """Return whether most of `writes` were lost because a victim went down before it had replicated them.
 
-    `store_lost` are the writes that the store of `group` lost. They are the same as `writes`, unless those are an
+    `store_lost` are the writes that the store of `leadership` lost. They are the same as `writes`, unless those are an
     application's, which can be tied to the store's loss only by their time.
     """
-    returned_at, _ = _split_brain_after_return(recorded, group)
+    returned_at, _ = _split_brain_after_return(recorded, leadership)
     victim_or_unknown = (*victims_of(recorded), "")
     unreplicated_at = [
-        op.end for op in store_lost if op.end < returned_at and _acknowledged_by(group, op) in victim_or_unknown
+        op.end for op in store_lost if op.end < returned_at and _acknowledged_by(leadership, op) in victim_or_unknown
     ]
     if not unreplicated_at:
         return False
     start = min(unreplicated_at) - _NEAR_NS
     end = max(unreplicated_at) + _NEAR_NS
-    matching = sum(start <= op.end <= end and _acknowledged_by(group, op) in victim_or_unknown for op in writes)
+    matching = sum(start <= op.end <= end and _acknowledged_by(leadership, op) in victim_or_unknown for op in writes)
     return matching > len(writes) / 2

@@ -1,10 +1,9 @@
 """Words what happened during a watched maintenance, which is a user's own command in place of a fault.
 
 For the report, the command's output goes on one timeline with the clients' interruptions, the lost writes, the new
-leaders and the servers' restarts. The command began at `fault_at` (ns).
+leaders and the servers' restarts. `recorded` is the recording of that command, which began at `fault_at` (ns).
 
-A round is one run of the command, and a store is one replicated database. A server's key is `component/name`. `role`
-events come from our observer, which polls each server; an empty role means that the server did not answer.
+We look at all servers before and after the command, and know each by a key of the form `component/name`.
 """
 
 from __future__ import annotations
@@ -24,6 +23,7 @@ from chaosblink.judgement.checkers.maintenance import (
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.rounds.maintenance_timeline import (
     OUTPUT_LINE,
+    RoleChange,
     TimelineEntry,
     interruption_entries,
     loss_entries,
@@ -58,24 +58,21 @@ def maintenance_view(recorded: Round) -> MaintenanceView | None:
     entries += [change.entry for change in role_changes]
     entries.sort(key=lambda entry: entry.seconds)
 
-    # The servers by key, as we found them before and after the command. The second look may be missing.
     before = maintenance["before"]
-    after = maintenance.get("after") or {}
-    # The last word about a server wins: `was away` sorts after `new role`, and comparing the looks outweighs both.
-    changed = {change.key: change.how for change in sorted(role_changes, key=lambda change: change.how)}
-    changed |= server_changes(before, after or before)
+    after = maintenance.get("after") or {}  # empty if we did not get to look again
     keys = sorted({**before, **after})
+    changes = _changes_by_server(role_changes, before, after)
     if_no_change = "unchanged" if after else "not known"
-    rows = [
-        [server_name(key), changed.get(key, if_no_change), _version(before.get(key)), _version(after.get(key))]
+    server_rows = [
+        [server_name(key), changes.get(key, if_no_change), _version(before.get(key)), _version(after.get(key))]
         for key in keys
     ]
 
     unseen_reasons = [each["why"] for each in recorded.settings.get("unseen", {}).values()]
     summary = [f"{why[0].upper()}{why[1:]}." for why in unseen_reasons]
-    if changed or not unseen_reasons:  # if we could not see some servers, do not claim that none changed
-        changed_servers = {key: changed[key] for key in keys if key in changed}
-        summary.append(_describe_changes(changed_servers) if after else "The servers were not compared afterwards.")
+    if changes or not unseen_reasons:  # if we could not see some servers, do not claim that none changed
+        sorted_changes = {key: changes[key] for key in keys if key in changes}
+        summary.append(_describe_changes(sorted_changes) if after else "The servers were not compared afterwards.")
     if new_leaders:
         times = "once" if len(new_leaders) == 1 else f"{len(new_leaders)} times"
         summary.append(f"The leader changed {times}.")
@@ -84,8 +81,20 @@ def maintenance_view(recorded: Round) -> MaintenanceView | None:
         command=maintenance.get("begins", ""),
         summary=" ".join(summary),
         timeline=list(_with_output_shortened(entries)),
-        servers=rows,
+        servers=server_rows,
     )
+
+
+def _changes_by_server(role_changes: list[RoleChange], before: dict[str, Any], after: dict[str, Any]) -> dict[str, str]:
+    """Say in a few words how each server changed.
+
+    What differs between `before` and `after` counts most. Of what we saw meanwhile, `was away` outweighs `new role`.
+    """
+    changes: dict[str, str] = {}
+    for change in role_changes:
+        if changes.get(change.key) != "was away":
+            changes[change.key] = change.how
+    return changes | server_changes(before, after or before)
 
 
 def _version(server: dict[str, Any] | None) -> str:
@@ -124,7 +133,6 @@ def _with_output_shortened(entries: list[TimelineEntry]) -> Iterator[TimelineEnt
     for is_output, same in groupby(entries, key=lambda entry: entry.kind == OUTPUT_LINE):
         series = list(same)
         if is_output and (more := len(series) - 2 * CONTEXT_LINES) > 1:
-            series[CONTEXT_LINES:-CONTEXT_LINES] = [
-                TimelineEntry(series[CONTEXT_LINES].seconds, OUTPUT_LINE, f"[{more:,} more lines are in events.log]")
-            ]
+            note = TimelineEntry(series[CONTEXT_LINES].seconds, OUTPUT_LINE, f"[{more:,} more lines are in events.log]")
+            series[CONTEXT_LINES:-CONTEXT_LINES] = [note]
         yield from series

@@ -1,6 +1,6 @@
 """Reads the entries for the timeline of a watched maintenance, which is a user's own command in place of a fault.
 
-`recorded` is the recording of that command, which began at `hit_at` (ns). A store is one replicated database, and a
+`recorded` is the recording of that command, which began at `fault_at` (ns). A store is one replicated database, and a
 server's key is `component/name`. Our observer polls each server and records `role` events; an empty role means that the
 server did not answer.
 """
@@ -27,7 +27,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.server_copies import compare_with_final_reads
 from chaosblink.judgement.checkers.spans import merge_spans
 from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS
-from chaosblink.report.wording import component_class, counted
+from chaosblink.report.wording import component_class, component_of_store, counted
 
 OUTPUT_LINE, HARM, SERVER_CHANGE = "line", "harm", "change"
 """The kinds of entry: a line of the command's output, harm to the clients, and a change of a server."""
@@ -77,7 +77,7 @@ def output_entries(recorded: Round) -> Iterator[TimelineEntry]:
 
 
 def interruption_entries(recorded: Round) -> Iterator[TimelineEntry]:
-    """Yield one entry for each time in which any prober of a store, a path or the logins was without service."""
+    """Yield one entry for each time in which a store, a user's application or the logins did not serve our clients."""
     for store, same in groupby(timing_clients(recorded), key=lambda client: store_of(client.path)):
         clients = list(same)
         spans = interruption_spans(clients, recorded.fault_at)
@@ -89,10 +89,8 @@ def interruption_entries(recorded: Round) -> Iterator[TimelineEntry]:
         for (start, end), failed in zip(spans, failures_by_span, strict=True):
             lasted_s = (end - start) / 1e9
             what = counted(len(failed), "login" if store == LOGIN_PATH else "request") if failed else "nothing"
-            text = (
-                f"{store.removeprefix(USER_PATH_PREFIX)}: "
-                f"interrupted for {format_duration(1000 * lasted_s)}; {what} failed"
-            )
+            name = store.removeprefix(USER_PATH_PREFIX)
+            text = f"{name}: interrupted for {format_duration(1000 * lasted_s)}; {what} failed"
             yield TimelineEntry(_seconds_since_start(recorded, start), HARM, text + errors_as_suffix(failed), lasted_s)
 
 
@@ -105,15 +103,15 @@ def loss_entries(recorded: Round) -> Iterator[TimelineEntry]:
         times = [op.end for op in written if op.id in lost_ids]
         for start, end in merge_spans(((at, at) for at in times), MIN_WINDOW_NS):
             writes = counted(sum(start <= at <= end for at in times), "write")
-            text = f"{store.removeprefix(USER_PATH_PREFIX)}: lost {writes}, acknowledged from now until"
-            yield TimelineEntry(
-                _seconds_since_start(recorded, start), HARM, f"{text} {_seconds_since_start(recorded, end):.1f} s"
-            )
+            end_s = _seconds_since_start(recorded, end)
+            text = f"{store.removeprefix(USER_PATH_PREFIX)}: lost {writes}, acknowledged from now until {end_s:.1f} s"
+            yield TimelineEntry(_seconds_since_start(recorded, start), HARM, text)
 
 
 def new_leader_entries(recorded: Round) -> Iterator[TimelineEntry]:
     """Yield an entry for each change of leader, in the stores that have one."""
-    for store in (each for each in recorded.stores("all") if component_class(each.partition("-")[0]).leading):
+    led_stores = [store for store in recorded.stores("all") if component_class(component_of_store(store)).leading]
+    for store in led_stores:
         for old, new in pairwise(leadership_of(recorded, store).observed_terms):
             if old.server != new.server and new.since > recorded.fault_at:
                 text = f"{store}: {new.server} takes over from {old.server}"

@@ -13,7 +13,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from chaosblink.history import USER_PATH_PREFIX, store_of
 from chaosblink.judgement.checkers.client_outage import Outage
 from chaosblink.judgement.checkers.facts import format_duration
 from chaosblink.judgement.checkers.rounds import Round
@@ -21,6 +20,7 @@ from chaosblink.judgement.impact.downtime import AFTER_HEAL_CHECKER, EACH_OUTAGE
 from chaosblink.judgement.impact.fault import Impact
 from chaosblink.judgement.impact.service import LOGINS_AFTER_WAVE_CHECKER, OutageTime
 from chaosblink.report.rounds.figures import RoundFigures
+from chaosblink.report.wording import application_name
 
 LIMIT_SUFFIXES = {
     EACH_OUTAGE_CHECKER: " at a time",
@@ -62,7 +62,7 @@ class ServiceOutage:
     @property
     def stages_ms(self) -> list[float]:
         """When the experiment ended its fault or added another, if it does so at a stage of the failover."""
-        return [hit.ms for hit in self.round.triggers if hit.ms is not None]
+        return [trigger.ms for trigger in self.round.triggers if trigger.ms is not None]
 
     @property
     def sentence(self) -> str:
@@ -78,9 +78,7 @@ class ServiceOutage:
 def service_outages(impact: Impact[RoundFigures], rounds: Sequence[RoundFigures]) -> list[ServiceOutage]:
     """Return the outages of an experiment with this impact, round by round."""
     services = {"writes": impact.writes.time, "logins": impact.logins.time}
-    services |= {
-        f"path {store_of(each.path).removeprefix(USER_PATH_PREFIX)}": each.time for each in impact.applications
-    }
+    services |= {f"path {application_name(each.path)}": each.time for each in impact.applications}
     return [
         ServiceOutage(name, figures, time.by_round[figures.recorded.number], time)
         for figures in rounds

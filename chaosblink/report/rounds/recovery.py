@@ -1,12 +1,8 @@
 """Gathers the moments that can explain a round's outage: which server took over and when, and when the fault ended.
 
-The report's diagnosis divides the outage at these moments. A round is one injection of a fault, at `fault_at` (ns), and
-victims are the servers that it hit. A store is one replicated database, and a component is a product under test.
-`recorded.led_component` is the component whose leader the fault may change.
-
-A path is one measuring client. The `fresh` one opens a new connection for each write, and the PATIENT_DIRECT one
-bypasses any proxy. A stock client is a client library with its default settings; its operations are in
-`recorded.applications`.
+The report's diagnosis divides the outage at these moments. A round (`recorded`) is one injection of a fault, at
+`fault_at` (ns), and victims are the servers that it hit. A store is one replicated database of a component (a product),
+and `recorded.led_component` is the component whose leader the fault may change.
 """
 
 from __future__ import annotations
@@ -42,30 +38,30 @@ BRIEF_STAGE_MS = 1000.0
 class Failover:
     """What the recording shows about the way back to writes, in ms after the fault; None if it did not happen."""
 
-    faults: int = 0
+    fault_count: int = 0
     """How many faults the round injected."""
     planned: bool = False
     """Whether the leader was asked to hand over."""
     sudden: bool = False
     """Whether the leader had no time to hand over."""
     leader_was_hit: bool = False
-    restarted: bool = False
+    old_leader_led_again: bool = False
     """Whether the old leader led again, in place of a failover."""
     leader_ms: float | None = None
     """When a server first said that it leads."""
-    accepted_ms: float | None = None
+    late_first_ack_ms: float | None = None
     """The new leader's first acknowledgement, if it had refused or delayed writes until then."""
-    followed_ms: float | None = None
+    new_connections_ms: float | None = None
     """From then on, new connections through the service succeeded."""
     undone_ms: float | None = None
     """When we ended the fault."""
     slowest_stock_client: tuple[str, float] = ("", 0.0)
-    """Its name, and the ms of its outage."""
+    """The name and the outage of the client library, with its default settings, that took longest to recover."""
     waits: tuple[FailoverWait, ...] = ()
     """The delays that follow from the servers' settings, such as a failure detector's timeout."""
     fault: str = ""
     """The name of the first fault."""
-    held: bool = False
+    fault_held_until_served: bool = False
     """Whether the fault was to last until the clients were served."""
     leader: str = ""
     """The server that led at `leader_ms`."""
@@ -77,7 +73,7 @@ class Failover:
 
 
 def failover_of(recorded: Round, stages: Recovery | None) -> Failover:
-    """Return the course of a round. `stages` are the steps of its recovery, as `recovery_of` times them."""
+    """Return what became of a round's leader. `stages` are from `recovery_of`; None if the fault was not recorded."""
     if stages is None:
         return Failover()
     # A fault for any server names no store. If it hit exactly one leader, follow the failover of that one's component.
@@ -92,19 +88,19 @@ def failover_of(recorded: Round, stages: Recovery | None) -> Failover:
     sees_servers = MANAGED_ENDPOINT not in recorded.proof  # a managed service shows only its endpoint
     undone_at = recorded.undone_at or recorded.reverted_at
     return Failover(
-        faults=len(injected),
+        fault_count=len(injected),
         planned=traits.planned,
         sudden=traits.sudden,
         leader_was_hit=sees_servers and old_leader is not None and old_leader.server in victims_of(recorded),
-        restarted=old_leader is not None and old_leader.server == new_leader.who,
+        old_leader_led_again=old_leader is not None and old_leader.server == new_leader.who,
         leader_ms=new_leader.ms if sees_servers else None,
-        accepted_ms=_late_first_ack_ms(recorded, new_leader),
-        followed_ms=_new_connections_ms(recorded, stages),
+        late_first_ack_ms=_late_first_ack_ms(recorded, new_leader),
+        new_connections_ms=_new_connections_ms(recorded, stages),
         undone_ms=None if undone_at is None else ms_after(undone_at, recorded.fault_at),
         slowest_stock_client=_slowest_stock_client(recorded),
         waits=_recorded_waits(recorded),
         fault=str(injected[0].data.get("fault")),
-        held=recorded.undone_at is not None,
+        fault_held_until_served=recorded.undone_at is not None,
         leader=new_leader.who,
         component=recorded.led_component,
         store=recorded.store,
@@ -122,10 +118,11 @@ def _recorded_waits(recorded: Round) -> tuple[FailoverWait, ...]:
 
 
 def _slowest_stock_client(recorded: Round) -> tuple[str, float]:
-    """Return the name of the store's stock client that needed longest to recover, and its ms."""
-    paths = {op.path for op in recorded.applications if store_of(op.path) == recorded.store}
+    """Return the name of the store's client library that needed longest to recover, and its ms."""
+    library_operations = recorded.applications
+    paths = {op.path for op in library_operations if store_of(op.path) == recorded.store}  # a path names a client
     # `recorded.clients` lacks the libraries that the user's applications do not use.
-    clients = recorded.clients | {client.path: client for client in unused_stock_clients(recorded.applications)}
+    clients = recorded.clients | {client.path: client for client in unused_stock_clients(library_operations)}
     outages = [
         (client_kind_of(path), _ms_if_recovered(outage_of(clients[path], recorded.fault_at))) for path in sorted(paths)
     ]
@@ -139,7 +136,7 @@ def _ms_if_recovered(outage: Outage) -> float:
 
 def _new_connections_ms(recorded: Round, stages: Recovery) -> float | None:
     """Return when new connections worked again; None if they never did, or were not tried."""
-    if not (fresh := recorded.clients.get(f"{recorded.store}/fresh")):
+    if not (fresh := recorded.clients.get(f"{recorded.store}/fresh")):  # the client that connects for each write
         return None
     outage = outage_of(fresh, recorded.fault_at)
     if not outage.failures.recovered:
@@ -151,7 +148,8 @@ def _new_connections_ms(recorded: Round, stages: Recovery) -> float | None:
 
 def stores_with_victims(recorded: Round) -> dict[str, str]:
     """Return the store under fault and every other one that has a victim, each with its component."""
-    victims, stores = victims_of(recorded), {recorded.store: recorded.led_component}
+    victims = victims_of(recorded)
+    stores = {recorded.store: recorded.led_component}
     for store, roles in roles_by_store(recorded).items():
         if any(instance_of(event) in victims for event in roles):
             stores[store] = str(roles[0].data["component"])
@@ -184,7 +182,7 @@ def _late_first_ack_ms(recorded: Round, leader: Stage) -> float | None:
     first_ack = min((op.end for op in answered if op.outcome == "ok"), default=0)
     if first_ack - led_at < brief_ns:
         return None
-    # The leader is the cause if it still refused writes just before, or kept a direct write waiting until then.
+    # The leader is the cause if it still refused writes just before, or until then held a write that used no proxy.
     refused = any(op.outcome == "fail" and first_ack - brief_ns <= op.end <= first_ack for op in answered)
     direct = [op for op in answered if op.outcome == "ok" and client_kind_of(op.path) == PATIENT_DIRECT]
     kept_waiting = any(op.start <= first_ack - brief_ns and op.end <= first_ack + brief_ns / 2 for op in direct)

@@ -71,7 +71,7 @@ def triggers_of(recorded: Round) -> list[Trigger]:
 def describe_triggers(rounds: Sequence[Sequence[Trigger]]) -> list[str]:
     """Say what happened at which stage, and in how many of the rounds."""
     seen = Counter[str]()
-    for round_hits in rounds:
-        for sentence in dict.fromkeys(f"{hit.action.capitalize()} {hit.moment}" for hit in round_hits):
+    for round_triggers in rounds:
+        for sentence in dict.fromkeys(f"{trigger.action.capitalize()} {trigger.moment}" for trigger in round_triggers):
             seen[sentence] += 1
     return [f"{sentence}, {in_rounds(count, len(rounds))}." for sentence, count in seen.items()]

@@ -92,6 +92,7 @@ def _failures_by_change(recorded: Round) -> tuple[list[Operation], dict[_ServerC
     failed: list[Operation] = []
     by_change: dict[_ServerChange, list[Operation]] = {}
     for client in recorded.clients_for(LOGIN_PATH):
+        # `count_logins` leaves out the failures that do not count, such as those in flight when the fault hit.
         counted_ids = {id(op) for op in count_logins(recorded, client.path).failed if op.end > recorded.fault_at}
         for series in split_by_outcome(client.operations):
             if not (failures := [op for op in series if id(op) in counted_ids]):
@@ -109,11 +110,7 @@ def _changes_while_served(recorded: Round) -> Iterator[_ServerChange]:
     outages = [(t0 + start_ms * 1e6, t0 + end_ms * 1e6) for start_ms, end_ms in outage_of(prober, t0).failures.spans]
     failure_times = [op.end for op in prober.operations if op.outcome != "ok"]
 
-    failover_end = None
-    if outages:
-        first_start, first_end = outages[0]
-        if first_start <= t0 + _SOON_AFTER_NS and any(_was_leader(recorded, victim) for victim in victims_of(recorded)):
-            failover_end = first_end
+    failover_end = _end_of_failover(recorded, outages)
     for change in _server_changes(recorded):
         # What restarts during a failover, such as a proxy, is part of that failover.
         if failover_end is not None and change.at < failover_end:
@@ -124,6 +121,15 @@ def _changes_while_served(recorded: Round) -> Iterator[_ServerChange]:
         )
         if not already_failing:
             yield change
+
+
+def _end_of_failover(recorded: Round, login_outages: list[tuple[float, float]]) -> float | None:
+    """Return when logins were back, if the fault hit a leader and they stopped at once; otherwise None."""
+    if not login_outages:
+        return None
+    start, end = login_outages[0]
+    began_with_fault = start <= recorded.fault_at + _SOON_AFTER_NS
+    return end if began_with_fault and any(_was_leader(recorded, victim) for victim in victims_of(recorded)) else None
 
 
 def _is_close_to(op: Operation, change: _ServerChange) -> bool:
