@@ -54,7 +54,7 @@ def single_points(
         label = experiment_title(victims) if isinstance(victims, str) else TOGETHER.join(victims)
         results[label] = result
 
-    def victims_with(wanted: str) -> list[str]:
+    def victims_with(wanted: int) -> list[str]:
         return sorted(label for label, result in results.items() if result == wanted)
 
     return SinglePoints(
