@@ -40,7 +40,7 @@ _STEPS_PASS = "steps-pass"
 
 
 @dataclass(frozen=True, slots=True)
-class _Part:
+class _PartResult:
     """A part's result: see `nightly.results.Result`."""
 
     word: str
@@ -48,6 +48,7 @@ class _Part:
     links: dict[str, str]
     """Its links on the night's page. It has `report` if it made a chaos run."""
     unmet: dict[str, str] = field(default_factory=dict)
+    """The night's rules that it did not meet, each with the reason."""
     evidence: dict[str, str] = field(default_factory=dict)
     """What `evidence_digests` returned when it was judged."""
 
@@ -59,24 +60,27 @@ class _Part:
 
 
 @dataclass(frozen=True, slots=True)
-class _Answer:
+class _AnsweredQuestion:
     """A question of the night: see `nightly.page.AnsweredQuestion`."""
 
     question: str
     answer: str
-    parts: dict[str, _Part]
+    parts: dict[str, _PartResult]
     whole_group: str = ""
     """The name by which `verify --expect` can require its parts; empty unless all of them ran in full length."""
     tested: tuple[str, ...] = ()
+    """Sentences on what its parts tested."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Summary:
+class _NightSummary:
     """What a signature needs of a night's summary.json."""
 
     result: str
+    """The word for the whole night, such as PASSED."""
     about: str
-    answers: list[_Answer]
+    """The sentence below that word on the page."""
+    answers: list[_AnsweredQuestion]
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,11 +103,10 @@ def sign(night: Path, decision: Decision, key: Path) -> Decision:
         files = signing.files_to_sign(night, decision)
         if PAGE not in files or _DECISION_MARKER not in (page := text_files.read_text(night / PAGE)):
             raise PlatformError(f"{night} has no page that can be signed: write it with the night's --page-only")
-        decision = _complete_decision(night, snapshot.read(night / SUMMARY, _Summary), decision)
+        decision = _complete_decision(night, snapshot.read(night / SUMMARY, _NightSummary), decision)
         draft = shallow_copy(night, Path(scratch))
-        text_files.write_text(
-            draft / PAGE, page.replace(_DECISION_MARKER, render_template("decision.html.j2", decision=decision))
-        )
+        decision_html = render_template("decision.html.j2", decision=decision)
+        text_files.write_text(draft / PAGE, page.replace(_DECISION_MARKER, decision_html))
         signing.seal(draft, night, files, decision, key)
     return decision
 
@@ -120,7 +123,7 @@ def _locked(night: Path) -> Iterator[None]:
         yield
 
 
-def _complete_decision(night: Path, summary: _Summary, decision: Decision) -> Decision:
+def _complete_decision(night: Path, summary: _NightSummary, decision: Decision) -> Decision:
     """Return the decision with the waivers and the scope of all parts; PlatformError if a waiver is wrong or missing.
 
     Each part is checked by itself, because a failure that `--known` accepts has another figure in each.
@@ -144,7 +147,7 @@ def _complete_decision(night: Path, summary: _Summary, decision: Decision) -> De
     return replace(decision, waivers=list(dict.fromkeys(waivers)), scope=scope)
 
 
-def _judge_part(night: Path, name: str, part: _Part, decision: Decision) -> _JudgedPart:
+def _judge_part(night: Path, name: str, part: _PartResult, decision: Decision) -> _JudgedPart:
     """Judge a part's run again, if it has one, and add a failed verdict for each rule that the part did not meet."""
     if part.evidence and part.evidence != evidence_digests(night / name):
         raise PlatformError(f"{night / name} has changed since it was judged: judge it with the night's --page-only")
@@ -160,7 +163,7 @@ def _judge_part(night: Path, name: str, part: _Part, decision: Decision) -> _Jud
     unmet = part.unmet_rules(has_failing_promise)
     for rule, why in unmet.items():
         verdicts.append(Verdict.without_figures(name, rule, sentence="", verdict=FAIL, why=why))
-    if not verdicts:  # `check_waivers` refuses a part in which nothing was judged
+    if not verdicts:  # `check_nothing_unwaived` refuses a part in which nothing was judged
         verdicts.append(Verdict.without_figures(name, _STEPS_PASS, sentence="", verdict=PASS, why=""))
     return _JudgedPart(decision, verdicts)
 

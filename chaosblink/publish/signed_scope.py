@@ -80,9 +80,7 @@ def upgrade_scope(signed: SignedScope, run: Path) -> SignedScope:
     if signed.tool and signed.tested:
         return signed
     recorded = with_recorded_facts(signed, run)
-    has_only_names = (
-        signed.experiments and not signed.tool
-    )  # the first scopes had nothing that `with_recorded_facts` adds
+    has_only_names = signed.experiments and not signed.tool  # the first scopes had none of these facts
     if has_only_names:
         return recorded
     return replace(signed, tested=signed.tested or recorded.tested)

@@ -2,7 +2,7 @@
 
 The baseline is the earlier run. A promise is a bound that the platform must keep, and a figure is its measured value in
 each round (repetition) of one experiment. `signoff.comparison` has already given each figure a word, such as `worse` or
-`too few rounds`, and `Comparison.of` selects the changes with a word.
+`too few rounds`, and `Comparison.changes_with` selects by that word.
 """
 
 from __future__ import annotations

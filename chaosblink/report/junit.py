@@ -29,6 +29,7 @@ from chaosblink.system import text_files
 RUN_SUITE = "run"
 """The name of the cases about the run itself."""
 _NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
+"""Matches the characters that XML 1.0 does not allow."""
 
 
 def write_junit(run: Path, outcome: Outcome | None = None) -> Path:

@@ -1,9 +1,10 @@
 """Draws the load that a round offered, and what became of it: a graph of requests a second for the report.
 
-A round is one injection of a fault, at `t0`. The load comes from Locust, and from the clients of the user's own
-applications, whose paths begin with USER_PATH_PREFIX. "Offered" requests are those that were planned. If Locust
-simulates arriving people (`recorded.arrivals`), each arrival records the planned rate, and the requests sent may differ
-from it.
+A round (`recorded`) is one injection of a fault, at `t0` (ns). Each request has a moment at which it was `due`, and
+ones at which it started and ended. The graph counts them in bins of time: as offered, as sent, and as served.
+
+Locust may simulate people who arrive to log in (`recorded.arrivals`). How many requests each sends depends on how the
+login goes, so the offered load is then the rate that was planned at each arrival.
 """
 
 from __future__ import annotations
@@ -18,17 +19,15 @@ from chaosblink.report.graphs.time_series import TimeAxis, draw_time_series, gro
 
 BIN_S = 2
 """The seconds over which requests are counted for one point."""
-_STYLES = {"offered": Style("ink", "4 3"), "sent": Style("line2", "2 2"), "served": Style("ok")}
+_STYLES = {"offered": Style("ink", dashes="4 3"), "sent": Style("line2", dashes="2 2"), "served": Style("ok")}
 
 
 def requests_graph(recorded: Round, axis: TimeAxis) -> Graph | None:
-    """Draw the requests a second of Locust and of the user's paths; None if the round has neither."""
-    clients = [
-        client for path, client in recorded.clients.items() if path == LOCUST_PATH or path.startswith(USER_PATH_PREFIX)
-    ]
-    operations = [op for client in clients for op in client.operations]
+    """Draw the requests a second of the load; None if the round had none."""
+    operations = [op for path, client in recorded.clients.items() if _is_load(path) for op in client.operations]
     if not operations:
         return None
+    # Each bin is known by its middle, in seconds after the fault.
     bin_middles = [(index + 0.5) * BIN_S for index in range(int(axis.start / BIN_S), int(axis.end / BIN_S))]
     served_at = [op.end for op in operations if op.outcome == "ok"]
     curves = {
@@ -51,6 +50,11 @@ def requests_graph(recorded: Round, axis: TimeAxis) -> Graph | None:
     )
 
 
+def _is_load(path: str) -> bool:
+    """Return whether the client with this path is Locust or calls a user's application. The others are our probers."""
+    return path == LOCUST_PATH or path.startswith(USER_PATH_PREFIX)
+
+
 def _offered_per_second(
     recorded: Round, operations: list[Operation], bin_middles: list[float], t0: int
 ) -> dict[float, float]:
@@ -58,9 +62,8 @@ def _offered_per_second(
     if not recorded.arrivals:
         return _count_per_second((op.due for op in operations), t0)
     offered = _count_per_second((op.due for op in operations if op.path != LOCUST_PATH), t0)
-    rates_by_bin = dict(
-        group_into_bins(((arrival.due, arrival.rate) for arrival in recorded.arrivals), t0, BIN_S * 1000)
-    )
+    planned_rates = ((arrival.due, arrival.rate) for arrival in recorded.arrivals)
+    rates_by_bin = dict(group_into_bins(planned_rates, t0, bin_ms=BIN_S * 1000))
     rate = recorded.arrivals[0].rate
     for at in bin_middles:
         rate = fmean(rates_by_bin.get(at, [rate]))  # a bin without an arrival keeps the previous rate
@@ -70,5 +73,5 @@ def _offered_per_second(
 
 def _count_per_second(moments: Iterable[int], t0: int) -> dict[float, float]:
     """Return how many of these moments (ns) fall into a second, by the middle of each bin."""
-    bins = group_into_bins(((moment, 1) for moment in moments), t0, BIN_S * 1000)
+    bins = group_into_bins(((moment, 1) for moment in moments), t0, bin_ms=BIN_S * 1000)
     return {middle: len(in_bin) / BIN_S for middle, in_bin in bins}

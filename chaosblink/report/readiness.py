@@ -30,6 +30,7 @@ from chaosblink.system import plugins
 from chaosblink.system.terminal import is_verbose
 
 FORMAT = 1
+"""The version of the JSON file."""
 VERDICT_BY_STATUS = {FAIL: "NOT READY", UNKNOWN: "UNKNOWN", NOT_CHECKED: "INCONCLUSIVE", PASS: "READY"}
 """The verdict for each status of the worst rule, worst first."""
 _STATUS_WORDS = {FAIL: "broken", UNKNOWN: "unknown", NOT_CHECKED: "not checked", OFF: "turned off"}
@@ -53,6 +54,7 @@ class ConformanceReport:
 
     @property
     def title(self) -> str:
+        """The cluster's name, with its source if that says more."""
         return self.cluster if self.cluster == self.source else f"{self.cluster} ({self.source})"
 
     @property
@@ -78,6 +80,7 @@ class ConformanceReport:
 
     @property
     def answer(self) -> str:
+        """The forecasts in one line, or why the cluster could not be read."""
         return " ".join(self.error.splitlines()) or " ".join(each.answer for each in self.forecasts)
 
     @property
@@ -99,6 +102,7 @@ class ConformanceReport:
 
     @property
     def exit_code(self) -> int:
+        """1 if a rule is broken or got no answer, and 2 if we cannot say whether the cluster is ready."""
         if self.error:
             return 2
         if self._results_with(FAIL) or self._results_with(UNKNOWN):
@@ -107,6 +111,7 @@ class ConformanceReport:
 
     @property
     def counts(self) -> str:
+        """Words such as `12 of 14 rules hold, 2 broken`."""
         if self.error:
             return "no rule was applied"
         by_status = Counter(each.status for each in self.results)
@@ -179,6 +184,7 @@ class ConformanceReport:
         return {each.store: each.answer for each in doubtful if each.store not in stores_with_objection}
 
     def _finding(self, result: RuleResult) -> str:
+        """Return the paragraph on a broken rule."""
         lines = [f"✗ {result.rule}: {result.why}", f"  Effect: {result.effect}", f"  Fix: {result.fix}"]
         return "\n".join([*map(wrapped, lines), f"  {self._proof(result)}"])
 

@@ -68,14 +68,14 @@ def suggest_acceptances(outcome: Outcome) -> list[Suggestion]:
     """Offer `may_lose` and `rules_off` where a platform file can take them, and `--known` for other failures."""
     grounds = outcome.grounds
     failing = outcome.failing_promises
-    lines = known_failure_lines(outcome)
-    acceptable = [each for each in failing if each.key in lines]
-    may_lose, in_platform_file = _may_lose_settings(acceptable, grounds)
+    known_lines = known_failure_lines(outcome)
+    acceptable = [each for each in failing if each.key in known_lines]
+
+    # Accept as much as possible in the platform file. `settled` has the keys of those failures.
+    may_lose, settled = _may_lose_settings(acceptable, grounds)
     has_platform_file = any(each.source == "the platform file" for each in grounds.promises.values())
-    rules = [
-        each for each in acceptable if has_platform_file and each.is_conformance and each.key not in in_platform_file
-    ]
-    in_platform_file |= {each.key for each in rules}
+    rules = [each for each in acceptable if has_platform_file and each.is_conformance and each.key not in settled]
+    settled |= {each.key for each in rules}
     rules_off = ["rules_off:", *(f"  {each.promise}: YOUR REASON" for each in rules)] if rules else []
 
     offers = []
@@ -84,10 +84,10 @@ def suggest_acceptances(outcome: Outcome) -> list[Suggestion]:
         offers.append(Suggestion(sentence, [*_as_yaml(may_lose), *rules_off]))
     elif rules_off:
         offers.append(Suggestion("To accept a broken rule, merge this into your platform file:", rules_off))
-    if others := [line for key, line in lines.items() if key not in in_platform_file]:
+    if others := [line for key, line in known_lines.items() if key not in settled]:
         offers.append(Suggestion(_HOW_TO_USE_KNOWN, others))
-    remaining = [each.key.lstrip("/") for each in failing if each.key not in lines]
-    remaining += [each.id for each in grounds.failures]
+    remaining = [each.key.lstrip("/") for each in failing if each.key not in known_lines]
+    remaining += [each.id for each in grounds.failures]  # those of the run as a whole
     if offers and remaining:
         checks = "check" if len(remaining) == 1 else "checks"
         offers.append(Suggestion(f"The run would still fail the {checks} {join_names(remaining)}. {_NOT_OFFERED}", []))
@@ -148,30 +148,32 @@ def _seconds_with_room(ms: float) -> int:
 
 
 def _may_lose_settings(failures: list[Verdict], grounds: Grounds) -> tuple[dict[_Location, int], set[str]]:
-    """Return the seconds of `may_lose` for each place, and the keys of the failures that these would accept."""
-    promised = [each for each in failures if each.promise in grounds.promises]
+    """Return the seconds of `may_lose` for each location, and the keys of the failures that these would accept."""
+    of_promises = [each for each in failures if each.promise in grounds.promises]  # and not of tests or rules
     seconds: dict[_Location, int] = {}
     accepted = set()
-    for verdict in promised:
+    for verdict in of_promises:
         harm = verdict.measured.harm
-        place = _may_lose_location(verdict, grounds.promises[verdict.promise])
-        if not place or not harm or harm.ms is None:
+        location = _may_lose_location(verdict, grounds.promises[verdict.promise])
+        if not location or not harm or harm.ms is None:
             continue
-        allowed = _seconds_with_room(harm.ms)
-        if allowed <= _MAX_MAY_LOSE_S:
-            seconds[place] = max(allowed, seconds.get(place, 0))
+        allowed_s = _seconds_with_room(harm.ms)
+        if allowed_s <= _MAX_MAY_LOSE_S:
+            seconds[location] = max(allowed_s, seconds.get(location, 0))
             accepted.add(verdict.key)
     # Some checkers fail whenever writes are lost. An experiment with `may_lose` drops their promises.
-    for verdict in promised:
-        is_spoilt = get_checker(grounds.checkers[verdict.promise]) in CHECKERS_BROKEN_BY_LOSS
-        if is_spoilt and _Location("experiments", verdict.experiment) in seconds:
+    for verdict in of_promises:
+        fails_after_any_loss = get_checker(grounds.checkers[verdict.promise]) in CHECKERS_BROKEN_BY_LOSS
+        if fails_after_any_loss and _Location("experiments", verdict.experiment) in seconds:
             accepted.add(verdict.key)
     return seconds, accepted
 
 
 def _may_lose_location(verdict: Verdict, promise: Promise) -> _Location | None:
     """Return where a `may_lose` would replace this promise with one that bounds the loss; None if nowhere."""
-    store = verdict.measured.harm.may_lose if verdict.measured.harm else ""
+    store = (
+        verdict.measured.harm.may_lose if verdict.measured.harm else ""
+    )  # the database or application that lost writes
     is_maintenance = verdict.experiment == "watched-maintenance"  # the user's own command in place of a fault
     follows_platform_file = is_maintenance or promise.source == "the platform file"
     is_storm = verdict.experiment.endswith("storm")  # many faults in a row

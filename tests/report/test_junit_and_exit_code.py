@@ -139,7 +139,7 @@ def ran(tmp_path, monkeypatch, key):
 
         def suite(session):
             if case.then == "stop":
-                session._stop("this machine is too small")
+                session._abandon_remaining_rounds("this machine is too small")
             if case.then == "error":
                 raise PlatformError("gone")
             if case.then == "test fails" and session.folder.name == name:
