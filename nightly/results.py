@@ -20,7 +20,8 @@ from chaosblink.publish.night import evidence_digests
 from chaosblink.publish.older_outages import with_baseline_outage_rule
 from chaosblink.recording.files import HIGHEST_LOAD, PAGE, RUN, SUMMARY
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL, FAIL, Verdict
-from chaosblink.report import comparison_answer, comparison_view, highest_load, outcome_words
+from chaosblink.report import comparison_answer, comparison_view, highest_load
+from chaosblink.report.excuses import excuses_by_promise, outcome_warnings
 from chaosblink.report.overview import summary
 from chaosblink.report.wording import VERDICT_WORDS, promise_sentence
 from chaosblink.signoff import comparison, figure_change, gate
@@ -206,12 +207,12 @@ def _combine(night: Night, part: Experiments, result: Result) -> None:
     result.not_run += [
         f"{'; '.join(what)}: {why}" for why, what in (first_page.not_run | first_page.skipped_tests).items()
     ]
-    result.known = [f"{name}: {why}" for name, why in outcome_words.excuses_by_promise(outcome).items()]
+    result.known = [f"{name}: {why}" for name, why in excuses_by_promise(outcome).items()]
     result.recorded, unmet = recorded.read(night, part, report)
     for rule, why in unmet.items():
         result.add(rule, why)
     _add_failures(result, outcome)
-    result.said += outcome_words.outcome_warnings(outcome)
+    result.said += outcome_warnings(outcome)
     if f"/{Criterion.NOTHING_IS_WORSE}" in outcome.failing:
         result.said.append(f"If that is deliberate, replace the baseline in reports/{baselines.fixed(part.name).name}.")
     if part.has_conformance(night.size):

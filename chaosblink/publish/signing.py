@@ -32,7 +32,7 @@ from chaosblink.publish.signed_scope import scope_of_verdicts, with_recorded_fac
 from chaosblink.recording.files import SIGNATURE, STATEMENT
 from chaosblink.recording.recorded_run import check_folder
 from chaosblink.recording.verdicts import Verdict
-from chaosblink.report import outcome_words
+from chaosblink.report.excuses import outcome_warnings, waivers_for_known_failures
 from chaosblink.signoff import signature
 from chaosblink.signoff.files import SPECIAL, digest, digests, digests_with_lf, is_litter
 from chaosblink.signoff.signature import Decision, Statement
@@ -92,7 +92,7 @@ def judge_again(run: Path, scratch: Path, decision: Decision) -> Draft:
         step = "run `chaosblink report` on it and read the report again"
         raise PlatformError(f"the recordings in {run} do not give its stored verdict on {differing[0]}: {step}")
     outcome = decide(draft, verdicts)
-    scope = replace(scope_of_verdicts(verdicts), warnings=outcome_words.outcome_warnings(outcome))
+    scope = replace(scope_of_verdicts(verdicts), warnings=outcome_warnings(outcome))
     scope = with_recorded_facts(scope, draft)
     return Draft(draft, replace(_with_known_failures_waived(decision, outcome), scope=scope), outcome)
 
@@ -119,7 +119,7 @@ def _with_known_failures_waived(decision: Decision, outcome: Outcome) -> Decisio
     """Add a waiver for each known failure that has not expired by today, unless the signer gave one."""
     added = [
         waiver
-        for name, waiver in outcome_words.waivers_for_known_failures(outcome).items()
+        for name, waiver in waivers_for_known_failures(outcome).items()
         if decision.accepted and not waiver.expired and not any(own.covers(name) for own in decision.waivers)
     ]
     return replace(decision, waivers=[*decision.waivers, *added])

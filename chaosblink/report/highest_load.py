@@ -1,9 +1,8 @@
-"""Words, stores and compares the result of `run --find-load`: the highest load at which a fault is survived.
+"""Words and compares the result of `run --find-load`: the highest load at which a fault is survived.
 
 A search runs one experiment at several loads. Each of these runs is a `LoadStep`, and has its own folder and report. A
 load is survived if the platform keeps every promise, such as a bound on the outage. A verdict is `not timed` if our
-machine was too slow to judge. A path is a route of the user's application that the load generator calls, as it does the
-login.
+machine was too slow to judge.
 """
 
 from __future__ import annotations
@@ -15,21 +14,10 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink.history import USER_PATH_PREFIX
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import attempts
-from chaosblink.judgement.checkers.client_outage import outage_of
-from chaosblink.judgement.checkers.coverage import LOGIN_PATH
-from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.data_damage import finds_data_damage
-from chaosblink.judgement.deciding.outcome import decide
-from chaosblink.judgement.verdicts import verdicts_of
 from chaosblink.recording.files import HIGHEST_LOAD
-from chaosblink.recording.recorded_run import Run, read_run
-from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
+from chaosblink.recording.verdicts import FAIL, NOT_TIMED, PASS, UNKNOWN
 from chaosblink.signoff.run_regressions import COLLAPSED_SHARE
-
-KEPT = PASS
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +27,7 @@ class LoadStep:
     load: float
     verdict: str
     recovery_s: float | None
-    """The longest time without logins or without a path; None if one did not recover, or no fault was injected."""
+    """The longest time without logins or an application; None if one did not recover, or no fault was injected."""
     promised_s: float | None = None
     why: str = ""
     injected: bool = True
@@ -118,58 +106,6 @@ class LoadSearch:
 def folder_name(load: float) -> str:
     """Return the name of a step's run folder."""
     return f"load-{load:g}"
-
-
-def read_step(folder: Path, load: float, unwell: str) -> LoadStep:
-    """Return what a judged run shows about its load. `unwell` says what was still wrong after the load had ended."""
-    run = read_run(folder)
-    verdicts = verdicts_of(folder, [])
-    outcome = decide(folder, verdicts)
-    let_pass = outcome.let_pass
-    counting = [each for each in outcome.verdicts if each.key not in let_pass and each.verdict != NOT_RUN]
-    nothing_judged = Verdict.without_figures(
-        experiment="", promise="", sentence="No promise was judged", verdict=UNKNOWN, why="see the run's report"
-    )
-    worst = min(counting, key=lambda each: DISPLAY_ORDER.index(each.verdict), default=nothing_judged)
-    on_outages = [each for each in verdicts if each.checker == "outage" and any(map(_is_under_load, each.terms.paths))]
-    recoveries_s = _recoveries_s(run, on_outages)
-    longest_s = max(recoveries_s, default=math.inf)
-    return LoadStep(
-        load=load,
-        verdict=worst.verdict,
-        recovery_s=None if math.isinf(longest_s) else round(longest_s, 1),
-        promised_s=max((each.bound / 1000 for each in on_outages if each.bound), default=None),
-        why="" if worst.verdict == PASS else f"{worst.sentence}: {worst.why}",
-        injected=bool(recoveries_s),
-        lost_data=any(each.verdict == FAIL and finds_data_damage(each.checker) for each in counting if each.checker),
-        unwell=unwell,
-        let_pass=list(let_pass),
-    )
-
-
-def _recoveries_s(run: Run, on_outages: list[Verdict]) -> list[float]:
-    """Return the recovery time of each round (repetition) that had its fault, and that these verdicts count."""
-    recoveries_s = []
-    for experiment in run.experiments:
-        own_verdicts = [verdict for verdict in on_outages if verdict.experiment == experiment.name]
-        not_counted = attempts.numbers_not_counted(own_verdicts, experiment.rounds)
-        for recorded in experiment.rounds:
-            had_its_fault = recorded.t0 is not None
-            if had_its_fault and recorded.number not in not_counted:
-                recoveries_s.append(_recovery_s(recorded))
-    return recoveries_s
-
-
-def _is_under_load(path: str) -> bool:
-    """Return whether the search's load goes to this path."""
-    return path == LOGIN_PATH or path.startswith(USER_PATH_PREFIX)
-
-
-def _recovery_s(recorded: Round) -> float:
-    """Return the longest outage of a path under load; infinity if one did not end, or there is no such path."""
-    users = [each for path in filter(_is_under_load, recorded.clients) for each in recorded.clients_for(path)]
-    outages = [outage_of(each, recorded.fault_at) for each in users]
-    return max((each.ms / 1000 if each.ended else math.inf for each in outages), default=math.inf)
 
 
 def is_search_folder(folder: Path) -> bool:

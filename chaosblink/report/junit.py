@@ -23,6 +23,7 @@ from chaosblink.recording.files import JUNIT, ROUND, TIMELINE, read_object
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL, NOT_RUN, NOT_TIMED, PASS, Verdict
 from chaosblink.report import outcome_words
 from chaosblink.report.conditions import tested_phrase
+from chaosblink.report.excuses import excuses_by_promise
 from chaosblink.report.wording import format_amount, promise_sentence
 from chaosblink.system import text_files
 
@@ -84,7 +85,7 @@ def _test_case(experiment: str, verdict: Verdict, share_s: float, outcome: Outco
         text = xml_text(f"{message}\n{cause}{_details(verdict)}")
         ElementTree.SubElement(case, "failure", type=word, message=message).text = text
     elif verdict.key in outcome.let_pass:
-        message = xml_text(f"{outcome_words.excuses_by_promise(outcome)[verdict.key]}: {word}: {why}")
+        message = xml_text(f"{excuses_by_promise(outcome)[verdict.key]}: {word}: {why}")
         ElementTree.SubElement(case, "skipped", message=message).text = xml_text(f"{message}\n{_details(verdict)}")
     elif word == NOT_RUN:
         ElementTree.SubElement(case, "skipped", message=why).text = why

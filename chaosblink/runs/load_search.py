@@ -21,9 +21,11 @@ from chaosblink.experiments.options import Options
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.recording.files import PAGE
+from chaosblink.recording.verdicts import PASS
 from chaosblink.report import highest_load
 from chaosblink.report.highest_load import LoadSearch, LoadStep
 from chaosblink.report.highest_load_page import write_search
+from chaosblink.report.highest_load_step import read_step
 from chaosblink.runs import capacity, rates, run_folder, trial_clients
 from chaosblink.system.limits import allowed_cores
 from chaosblink.waiting import Timeout, until
@@ -81,7 +83,7 @@ def find_highest_load(
             progress("this is the second try, because service was not normal before the fault")
             step_folder.rename(f"{step_folder}-first-try")
         run_once(replace(options, find_load=False, load=f"{load:g}", rounds=options.rounds or 1), step_folder)
-        return highest_load.read_step(step_folder, load, _wait_for_health(target, experiment, progress))
+        return read_step(step_folder, load, _wait_for_health(target, experiment, progress))
 
     try:
         for each in bisection(capacity_per_s, try_load):
@@ -111,7 +113,7 @@ def bisection(capacity_per_s: float, try_load: Callable[[float], LoadStep]) -> I
         yield result
         if result.unwell:  # the platform has not recovered
             return
-        if result.verdict == highest_load.KEPT:
+        if result.verdict == PASS:
             low_percent = percent
         else:
             high_percent = percent

@@ -24,7 +24,8 @@ from chaosblink.publish.outputs import write_report
 from chaosblink.recording import circumstances, own_tests
 from chaosblink.recording.files import PAGE
 from chaosblink.recording.recorded_run import read_run
-from chaosblink.report import highest_load, outcome_words
+from chaosblink.report import highest_load
+from chaosblink.report.excuses import outcome_notes
 from chaosblink.report.overview import summary
 from chaosblink.report.progress import ProgressDisplay
 from chaosblink.runs import load_search, rates, run_folder
@@ -86,7 +87,7 @@ def _record_unconfirmed_failures(first: Path, repeated: tuple[str, ...]) -> None
     with circumstances.editing(first) as stored:
         stored.passed_again = not_confirmed(decide(first), decide(reruns.second_run_folder(first)), repeated)
     click.echo(f"The first run failed, and its report stays so: {write_report(first)}")
-    click.echo("\n".join(outcome_words.outcome_notes(decide(first))))
+    click.echo("\n".join(outcome_notes(decide(first))))
 
 
 def _run_once(

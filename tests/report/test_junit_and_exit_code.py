@@ -28,7 +28,7 @@ from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances, own_tests
 from chaosblink.recording.verdicts import Measured, Verdict
-from chaosblink.report import outcome_words
+from chaosblink.report.excuses import describe_excess
 from chaosblink.report.overview import summary
 from chaosblink.runs import run, run_and_report
 from tests.support.verdicts import a_verdict
@@ -277,7 +277,7 @@ def test_a_bad_ceiling_is_refused(tmp_path, ceiling):
 def test_a_ceiling_covers_only_what_it_measures(unit, rounds, said):
     [entry] = known.read(listed(TIME, ceiling="7s").known)
     failed = a_verdict({"verdict": "fail", "unit": unit, "bound": 0, "measured": {"rounds": rounds}})
-    assert said in outcome_words.describe_excess(compare_with_ceiling(failed, entry.ceiling))
+    assert said in describe_excess(compare_with_ceiling(failed, entry.ceiling))
 
 
 @pytest.mark.parametrize("name", ["not timed", "too small"])

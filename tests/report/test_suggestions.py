@@ -16,7 +16,7 @@ from chaosblink.recording import circumstances
 from chaosblink.recording.files import OPTIONAL_RECORDINGS
 from chaosblink.recording.recorded_run import Run, RunExperiment
 from chaosblink.recording.waivers import KnownFailure
-from chaosblink.report import outcome_words
+from chaosblink.report.excuses import outcome_warnings
 from chaosblink.report.suggestions import known_failure_lines, suggest_acceptances
 from tests.support.described.promises import promised
 from tests.support.described.shop_file import SHOP
@@ -115,4 +115,4 @@ def test_a_count_of_slow_clients_still_passes_with_a_warning(tmp_path):
     with circumstances.editing(tmp_path) as stored:
         stored.known = [KnownFailure(NORMAL.id, date.max, "old", ceiling=1)]
     found = outcome(tmp_path, [NORMAL], slow_logins(4900))
-    assert (found.code, "Use a time as the ceiling" in outcome_words.outcome_warnings(found)[0]) == (0, True)
+    assert (found.code, "Use a time as the ceiling" in outcome_warnings(found)[0]) == (0, True)

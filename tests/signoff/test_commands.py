@@ -20,7 +20,7 @@ from chaosblink.publish.outputs import judge_and_report
 from chaosblink.publish.signed_scope import scope_of_verdicts
 from chaosblink.recording import circumstances, round_folder
 from chaosblink.recording.files import SIGNATURE, STATEMENT, TREND
-from chaosblink.report import highest_load
+from chaosblink.report.highest_load_step import read_step
 from chaosblink.runs import run_folder
 from chaosblink.signoff import files, signature, trend
 from tests.support.rendered_page import read
@@ -330,14 +330,14 @@ def test_the_offered_entries_cover_their_run_also_in_a_search(runs, keys):
         line for line in CliRunner().invoke(main, ["report", str(run)]).output.splitlines() if "{promise" in line
     ]
     assert offered[0] in read(run / "index.html").text
-    assert highest_load.read_step(run, 10, "").verdict == "fail"
+    assert read_step(run, 10, "").verdict == "fail"
     refused_but_stored = f"{EXPERIMENT}/nothing-acknowledged-is-lost"
     assert f"would still fail the check {refused_but_stored}." in read(run / "index.html").text
     by_hand = f"- {{promise: {refused_but_stored}, until: 2999-01-31, reason: Accepted}}"
     (runs / "known.yaml").write_text("\n".join([*offered, by_hand]))
     with circumstances.editing(run) as stored:
         stored.known = known.read(str(runs / "known.yaml"))
-    assert highest_load.read_step(run, 10, "").verdict == "pass"
+    assert read_step(run, 10, "").verdict == "pass"
     said = call(0, "sign", run, "--key", keys / "own")
     assert f"waived until 2999-01-31: {EXPERIMENT}/vault-writes-back (Seen on 2999-01-01), up to 30," in said
 

@@ -19,6 +19,7 @@ from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.verdicts import DISPLAY_ORDER, FAIL, NOT_RUN, NOT_TIMED, PASS, Verdict
 from chaosblink.report import conditions, outcome_words, stated_load
 from chaosblink.report.diagnosis.broken import UnkeptPromise, group_by_reason, is_skipped_test, unkept_promises
+from chaosblink.report.excuses import outcome_notes
 from chaosblink.report.json_text import format_time, json_as_text
 from chaosblink.report.outcome_words import advice_if_not_timed
 from chaosblink.report.overview import coverage, scope
@@ -144,7 +145,7 @@ def summary_of(judged: JudgedRun, outcome: Outcome) -> Summary:
         about_stand_ins=conditions.platform_phrases(run).get("stand_ins") or {},
         advice=advice_if_not_timed(run, verdicts) if outcome.word == "INCONCLUSIVE" else "",
         exit_code=outcome.code,
-        notes=outcome_words.outcome_notes(outcome),
+        notes=outcome_notes(outcome),
         skipped_tests=_skipped_tests_by_reason(verdicts),
         scope=scope.scope_of(run, recordings, failed_rules=failed_promises),
         single_points=single_points(judged.promise_verdicts, experiments),

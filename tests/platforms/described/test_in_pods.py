@@ -154,6 +154,6 @@ def test_allow_and_describe_ask_for_the_same_keys_of_zitadel(shop):
 
 def test_the_report_says_that_the_suite_has_unsealed_the_servers():
     values = {"vault": {"after_start": "vault write sys/unseal key=-"}, "redis": ENTRY, "locustfile": "load.py"}
-    assert list(scope._helped(SimpleNamespace(facts_with_shards=[{"values": values}]))) == [
+    assert list(scope._servers_helped_to_return(SimpleNamespace(facts_with_shards=[{"values": values}]))) == [
         "The suite unsealed each restarted server of Vault with `after_start`, so none had to return alone."
     ]

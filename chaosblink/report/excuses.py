@@ -1,0 +1,138 @@
+"""Says which broken promises a run lets pass and why, and warns where that makes the run look better than it was.
+
+A promise is an assertion about an experiment. Options such as `--slow-machine` can excuse a broken one, and so can an
+entry in the user's file of known failures (`--known`). An entry may have a ceiling, which is the worst figure that it
+accepts. When the run is signed, each known failure becomes a waiver.
+
+An `Outcome` is the decision on a whole run, and its `Grounds` are what that was decided from.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.deciding.ceilings import CeilingComparison, Excess, counts_clients, is_duration
+from chaosblink.judgement.deciding.known import Match, entries_about
+from chaosblink.judgement.deciding.outcome import Grounds, Outcome
+from chaosblink.judgement.deciding.outcome_rules import Consequence
+from chaosblink.recording.verdicts import NOT_RUN, PASS, UNKNOWN
+from chaosblink.recording.waivers import Waiver
+from chaosblink.report.wording import VERDICT_WORDS, format_amount
+
+_EXCUSES = {
+    Consequence.LATE_TIME_ACCEPTED: "--slow-machine ignores it",
+    Consequence.PASSED_AGAIN: "--confirm ran it again, and the second run passed",
+    Consequence.EXCUSED_WITH_ITS_PROMISE: "Its promise is excused",
+}
+
+
+def excuses_by_promise(outcome: Outcome) -> dict[str, str]:
+    """Say for each `experiment/promise` that was let pass why it does not fail the run."""
+    known = waivers_for_known_failures(outcome)
+    return {
+        key: _known_failure_excuse(known[key]) if key in known else _EXCUSES[why]
+        for key, why in outcome.let_pass.items()
+    }
+
+
+def waivers_for_known_failures(outcome: Outcome) -> dict[str, Waiver]:
+    """Return the waiver that a signature gets for each known failure, by `experiment/promise`."""
+    return {key: _waiver(key, match) for key, match in outcome.known.items()}
+
+
+def _waiver(key: str, match: Match) -> Waiver:
+    """Narrow the entry of `--known` that matches a failure to that one promise, with the ceiling that applied."""
+    ceiling = "" if match.entry.ceiling is None else format_amount(match.compared.limit, match.compared.unit)
+    return replace(match.entry.waivers[0], promise=key, ceiling=ceiling)
+
+
+def _known_failure_excuse(waiver: Waiver) -> str:
+    ceiling = f", up to {waiver.ceiling}" if waiver.ceiling else ""
+    return f"Known until {waiver.until}{ceiling} ({waiver.reason})"
+
+
+def outcome_warnings(outcome: Outcome) -> list[str]:
+    """Return sentences on why the run may look better than it was."""
+    return [*_about_second_chances(outcome.grounds), *_about_weak_ceilings(outcome.grounds)]
+
+
+def outcome_notes(outcome: Outcome) -> list[str]:
+    """Return the warnings, then sentences on what was let pass, and on the entries of `--known` that can go."""
+    exceeded = outcome.grounds.known.above_ceiling
+    return [
+        *outcome_warnings(outcome),
+        *(f"Worse than the known failure: {key} {describe_excess(match.compared)}." for key, match in exceeded.items()),
+        *_about_let_pass(outcome),
+        *_about_needless_entries(outcome.grounds),
+    ]
+
+
+def describe_excess(compared: CeilingComparison) -> str:
+    """Say how a failure exceeds its ceiling; empty if it does not."""
+    worst, limit = format_amount(compared.worst, compared.unit), format_amount(compared.limit, compared.unit)
+    return {
+        None: "",
+        Excess.TOTAL_LOSS: "lost even the oldest writes, and no time covers that",
+        Excess.NO_FIGURE: "has a round that no figure describes, so no ceiling covers it",
+        Excess.WRONG_UNIT: f"counts {compared.unit}, but its ceiling is a time",
+        Excess.ABOVE: f"reached {worst}, and its ceiling is {limit}",
+    }[compared.excess]
+
+
+def _about_second_chances(grounds: Grounds) -> Iterator[str]:
+    """Say which other promises, other baseline or second try the outcome rests on."""
+    if grounds.other_promises:
+        yield f"Judged by other promises than the run's own: {grounds.other_promises}."
+    if grounds.overruled:
+        listed = join_names([f"{each.key} ({VERDICT_WORDS[each.verdict]})" for each in grounds.overruled])
+        yield f"The run's own promises were not all kept, and a signature needs waivers for these: {listed}."
+    yield from (f"An earlier comparison with a baseline failed. {why}" for why in grounds.circumstances.was_worse)
+    if grounds.failed_first_run:
+        yield f"This is a second try, after the run {grounds.failed_first_run} failed."
+
+
+def _about_weak_ceilings(grounds: Grounds) -> Iterator[str]:
+    """Name the entries of `--known` that would let a failure get worse unnoticed."""
+    unlimited = []
+    limited_by_count = []
+    with_figures = [each for each in grounds.verdicts if each.unit and each.verdict not in (UNKNOWN, NOT_RUN)]
+    for verdict in with_figures:
+        ceilings = [entry.ceiling for entry in entries_about(verdict, grounds.entries)]
+        if None in ceilings:
+            unlimited.append(verdict.key)
+        # The figure is a number of slow clients, and we also know how slow they were, which a count does not limit.
+        could_use_a_time = counts_clients(verdict) and verdict.measured.harm and verdict.measured.harm.ms
+        if could_use_a_time and any(ceiling and not is_duration(ceiling) for ceiling in ceilings):
+            limited_by_count.append(verdict.key)
+    if unlimited:
+        yield f"Warning: without a ceiling, these known failures pass however bad they get: {join_names(unlimited)}."
+    if limited_by_count:
+        yield (
+            "Warning: a count of clients passes however slow they get. "
+            f"Use a time as the ceiling of {join_names(limited_by_count)}."
+        )
+
+
+def _about_let_pass(outcome: Outcome) -> Iterator[str]:
+    """Yield a sentence for each excuse, and then one on what fails the run all the same."""
+    excused = excuses_by_promise(outcome)
+    for why in dict.fromkeys(excused.values()):
+        yield f"{why}, so this does not fail the run: {', '.join(key for key in excused if excused[key] == why)}."
+    if excused and (failing := outcome.failing_promises):
+        yield f"The run still fails because of {join_names([each.key.lstrip('/') for each in failing])}."
+
+
+def _about_needless_entries(grounds: Grounds) -> Iterator[str]:
+    """Name the entries of `--known` whose promise was kept, and those whose promise the run does not have."""
+    verdicts = [*grounds.verdicts, *grounds.overruled]
+    words_by_entry = {
+        waiver.promise: {each.verdict for each in verdicts if waiver.covers(each.key)}
+        for entry in grounds.circumstances.known
+        for waiver in entry.waivers
+    }
+    if kept := [name for name, words in words_by_entry.items() if words - {NOT_RUN} == {PASS}]:
+        yield f"Listed as known, but kept in this run: {', '.join(kept)}. Remove what is no longer needed."
+    if absent := [name for name, words in words_by_entry.items() if not words]:
+        yield f"Listed as known, but not part of this run: {join_names(absent)}."
