@@ -60,11 +60,9 @@ def _harm_of_loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
     `stores` is a name, or `under-fault`. `copies` maps a component to the number of servers that hold its data.
     """
     damaged = [copy for copy in server_copies.server_copies_of(recorded, recorded.stores(stores)) if copy.lost]
-    if any(
-        server_copies.is_total_loss(recorded, copy) or copy.store in stores_that_lost_most_data(recorded)
-        for copy in damaged
-    ):
-        return Harm(total_loss=True)
+    for copy in damaged:
+        if server_copies.is_total_loss(recorded, copy) or copy.store in stores_that_lost_most_data(recorded):
+            return Harm(total_loss=True)
     # With an infinite bound, the checker only measures. It still does not pass if the distance would mislead.
     distance = durability.bounded_loss(recorded, inf, stores, copies, side="around")
     if not damaged or distance.verdict != "pass":

@@ -121,9 +121,10 @@ def _files_behind_verdicts(run: Path) -> dict[str, int]:
 
     if own_tests := sum(each.get("component") == OWN_TESTS_LABEL for each in verdicts):
         counts[OWN_TESTS] = own_tests
-    if conformance := sum(
+    conformance = sum(
         each.get("experiment") == CONFORMANCE_LABEL and each.get("promise") != CONFORMANCE_LABEL for each in verdicts
-    ):
+    )
+    if conformance:
         counts[CONFORMANCE] = conformance
     has_rounds = any(name.endswith(f"/{ROUND}") for name in cited)
     if has_rounds and "format" in facts:  # the releases that number their format also store their promises

@@ -133,14 +133,12 @@ def concatenate(files: Iterable[Path], into: Path) -> None:
 
 def merge_tests(files: Iterable[Path], into: Path) -> None:
     """Write each conformance test of several files once, with its worst verdict."""
-    worst: dict[str, dict[str, Any]] = {}
-    for entry in (entry for file in files for entry in _checked_raw_entries(file)):
-        test = entry["promise"]
-        if test not in worst or DISPLAY_ORDER.index(_judgement_in(entry)) < DISPLAY_ORDER.index(
-            _judgement_in(worst[test])
-        ):
-            worst[test] = entry
-    text_files.write_text(into, json.dumps([*worst.values()], indent=1) + "\n")
+    by_test: dict[str, list[dict[str, Any]]] = {}
+    for file in files:
+        for entry in _checked_raw_entries(file):
+            by_test.setdefault(entry["promise"], []).append(entry)
+    worst = [min(entries, key=lambda entry: DISPLAY_ORDER.index(_judgement_in(entry))) for entries in by_test.values()]
+    text_files.write_text(into, json.dumps(worst, indent=1) + "\n")
 
 
 def _checked_raw_entries(file: Path) -> list[dict[str, Any]]:

@@ -41,7 +41,8 @@ from chaosblink.recording.stock_writes import count_unverifiable_writes
 def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int]) -> Finding:
     """Check that every server holds each acknowledged write exactly once, and no refused or unwritten one.
 
-    `stores` is passed to `Round.stores`. `copies` maps a component to the number of servers that hold its store.
+    `stores` selects the stores, as in `under-fault` or `all`. `copies` maps a component to the number of servers
+    that hold its store.
     """
     checked_stores = recorded.stores(stores)
     if not checked_stores:
@@ -93,10 +94,10 @@ def _failure_if_data_vanished(recorded: Round, stores: list[str]) -> Finding | N
     return Finding.of("fail", None, Fact(What.VANISHED, detail="; ".join(gone))) if gone else None
 
 
-def _facts_about_damage(copies: list[ServerCopy]) -> Iterator[Fact]:
+def _facts_about_damage(server_copies: list[ServerCopy]) -> Iterator[Fact]:
     """Yield what is wrong with each copy, for the report."""
-    yield from (Fact(What.NOTE, detail=each) for each in describe_partial_losses(copies))
-    for copy in copies:
+    yield from (Fact(What.NOTE, detail=each) for each in describe_partial_losses(server_copies))
+    for copy in server_copies:
         if copy.lost:
             yield Fact(
                 What.LOST,
@@ -121,21 +122,22 @@ def evidence_caveats(recorded: Round, stores: list[str]) -> Iterator[Fact]:
     if unread_victims := [read.instance for read in reads if read.instance in recorded.settings.get("not_back", ())]:
         yield _weaker_evidence(f" without {join_names(unread_victims)}, which did not come back and could not be read")
     if unverifiable := count_unverifiable_writes(op for op in recorded.applications if store_of(op.path) in stores):
-        paths, count = sorted(unverifiable), unverifiable.total()
+        paths = sorted(unverifiable)
+        count = unverifiable.total()
         detail = f", because the writes of {join_names(paths)} were not looked for ({count} in all)"
         yield Fact(What.WEAKER_EVIDENCE, paths, count=count, detail=detail)
 
 
-def describe_partial_losses(copies: list[ServerCopy]) -> list[str]:
+def describe_partial_losses(server_copies: list[ServerCopy]) -> list[str]:
     """Return a sentence for each set of acknowledged writes that some servers lack although others have them."""
     servers_by_write: dict[tuple[str, str], list[str]] = {}  # the servers that lack each (store, id)
-    for copy in copies:
+    for copy in server_copies:
         for write_id in copy.lost:
             servers_by_write.setdefault((copy.store, write_id), []).append(copy.instance)
     counts = Counter((store, tuple(servers)) for (store, _), servers in servers_by_write.items())
     sentences = []
     for (store, lacking), count in counts.items():
-        if holding := [copy.instance for copy in copies if copy.store == store and copy.instance not in lacking]:
+        if holding := [copy.instance for copy in server_copies if copy.store == store and copy.instance not in lacking]:
             subject = "1 acknowledged write is" if count == 1 else f"{count} acknowledged writes are"
             sentences.append(f"{subject} on {join_names(holding)}, but not on {join_names(lacking)}")
     return sentences
@@ -151,7 +153,7 @@ def bounded_loss(
     Refused, unwritten and duplicate writes are never allowed. `stores` and `copies` are as in `check`.
 
     If a fault kills several servers, the last may outlive the first by a second. What a server acknowledges before its
-    own death counts as before the fault. In a storm, the distance is that from the nearest fault in the same store.
+    own death counts as before the fault. In a round with many faults, the nearest one in the store counts.
     """
     checked_stores = recorded.stores(stores)
     if not checked_stores:
@@ -187,16 +189,16 @@ def bounded_loss(
     return Finding("pass", farthest_ms, extent, facts=facts).plus(*evidence_caveats(recorded, checked_stores))
 
 
-def _loss_summary(recorded: Round, copies: list[ServerCopy], lost: set[str]) -> str:
+def _loss_summary(recorded: Round, server_copies: list[ServerCopy], lost: set[str]) -> str:
     """Say how many writes were lost, which servers still have them, and which other ids are wrong."""
     acknowledged = sum(op.outcome == "ok" and not skips_replica_wait(op) for op in recorded.all_writes)
     unexpected = [
         f"{len(ids)} {problem} on {copy.instance}"
-        for copy in copies
+        for copy in server_copies
         for problem, ids in copy.unexpected_by_problem.items()
         if ids
     ]
     lost_by_route = Counter(describe_route(op.path) for op in recorded.all_writes if op.id in lost)
     direct = f" ({lost_by_route[BY_DIRECT_WRITER]} {BY_DIRECT_WRITER})" if lost_by_route[BY_DIRECT_WRITER] else ""
     total = f"{len(lost)} of {acknowledged} acknowledged writes lost{direct}"
-    return "; ".join([total, *describe_partial_losses(copies), *unexpected])
+    return "; ".join([total, *describe_partial_losses(server_copies), *unexpected])

@@ -42,9 +42,10 @@ class Failover:
 def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     """Check that the leader changes at most `bound` times, and that one server leads at the end.
 
-    An old leader may claim to lead for a while. That is no leader change if the history shows that it confirmed no
-    write. With `returns` (the fault was held), such a claim is expected, and `steps_down` judges its length. Once the
-    fault has ended, the old leader must not confirm writes while its successor leads.
+    An old leader may claim to lead for a while. That is no leader change if it confirmed no write, which means that it
+    acknowledged none that waits for a replica. With `returns`, the old leader comes back when the fault ends. Such a
+    claim is then expected, and `steps_down` judges its length, but the old leader must confirm no write beside its
+    successor.
     """
     leadership = leadership_of(recorded)
     failover = _trace_failover(leadership, recorded.fault_at, returns)
@@ -57,9 +58,8 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
 
     outcome: str = failover.kind
     if outcome == "restarted in place":  # or the leader outlasted a fault that did not end it
-        outcome = (
-            "restarted in place, nothing failed over" if leader_only_restarted(recorded) else "nothing failed over"
-        )
+        was_killed = leader_only_restarted(recorded)
+        outcome = "restarted in place, nothing failed over" if was_killed else "nothing failed over"
     summary = f"{outcome}: {failover.new_leader} led after {failover.new_leader_ms:g} ms"
 
     fault_ended = recorded.reverted_at or 0
@@ -97,12 +97,9 @@ def _trace_failover(leadership: StoreLeadership, t0: int, old_leader_returns: bo
 
     def is_harmless_claim(term: Term) -> bool:
         """Return whether the old leader only claimed to lead for a while, and confirmed no write."""
-        return (
-            judged_by_writes
-            and term.server == old_term.server
-            and not term.confirmed_writes
-            and not leadership.lasts_to_end(term)
-        )
+        if not judged_by_writes or term.server != old_term.server:
+            return False
+        return not term.confirmed_writes and not leadership.lasts_to_end(term)
 
     terms = [term for term in _takeover_terms(leadership, old_term, t0) if not is_harmless_claim(term)]
     if not terms:  # no server took over, so the old term went on
@@ -119,8 +116,8 @@ def _trace_failover(leadership: StoreLeadership, t0: int, old_leader_returns: bo
         outcome = "several failovers"
     elif promotions == [old_term.server]:
         outcome = "restarted in place"
-    began = final.claims[0].start if final.claims else final.since
-    return Failover(outcome, promotions, new_leader=final.server, new_leader_ms=ns_to_ms(began - t0))
+    took_over_at = final.claims[0].start if final.claims else final.since
+    return Failover(outcome, promotions, new_leader=final.server, new_leader_ms=ns_to_ms(took_over_at - t0))
 
 
 def _was_only_slow(leadership: StoreLeadership, old: Term, comeback: Term, t0: int) -> bool:
@@ -133,6 +130,7 @@ def _was_only_slow(leadership: StoreLeadership, old: Term, comeback: Term, t0: i
         return False
     last_before = answered_before[-1]
     meanwhile = [answer for answer in queries if answer.at > t0 and query_sent_at(answer) <= comeback.claims[0].start]
+    # `down` is True only if the error proves that the server does not run, which a timeout does not.
     only_timed_out = all(answer.data["role"] or answer.data.get("down") is False for answer in meanwhile)
 
     # A server's `identity` tells its processes apart.
@@ -147,9 +145,8 @@ def _takeover_terms(leadership: StoreLeadership, old: Term, t0: int) -> list[Ter
     candidates = (*leadership.observed_terms, _term_after_comeback(leadership, old, t0))
     terms = [term for term in candidates if term.evidence and term.since > t0]
     terms.sort(key=lambda term: term.since)
-    if terms and not leadership.lasts_to_end(
-        terms[-1]
-    ):  # the lead may have fallen back to a server that never gave it up
+    # The lead may have fallen back to a server that never gave it up.
+    if terms and not leadership.lasts_to_end(terms[-1]):
         still_leading = [
             term for term in leadership.observed_terms if leadership.lasts_to_end(term) and term not in terms
         ]

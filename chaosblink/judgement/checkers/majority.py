@@ -56,17 +56,13 @@ def _last_death(recorded: Round) -> int | None:
 
 def _first_return(recorded: Round, last_death: int) -> int | None:
     """Return when a silent victim answered again (ns): the earliest possible moment of that answer."""
+    victims = recorded.settings.get("victims", [])
     silent_victims: set[str] = set()
-    for event in recorded.events:
-        data = event.data
-        if (
-            event.kind != "role"
-            or data["instance"] not in recorded.settings.get("victims", [])
-            or event.at <= last_death
-        ):
+    for answer in recorded.events:
+        if answer.kind != "role" or answer.data["instance"] not in victims or answer.at <= last_death:
             continue
-        if not data["role"]:
-            silent_victims.add(str(data["instance"]))
-        elif data["instance"] in silent_victims:
-            return query_sent_at(event)
+        if not answer.data["role"]:
+            silent_victims.add(str(answer.data["instance"]))
+        elif answer.data["instance"] in silent_victims:
+            return query_sent_at(answer)
     return None

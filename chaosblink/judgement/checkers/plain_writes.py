@@ -39,9 +39,8 @@ def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool
     if farthest_ms > bound:
         fact = Fact(What.PLAIN_LOST, count=len(lost), of=len(plain), ms=farthest_ms, limit_ms=bound)
         return Finding.of("fail", farthest_ms, fact)
-    if gaps := gaps_in_final_reads(
-        recorded, store, copies
-    ):  # `copies` says how many servers of each component must be read
+    # `copies` says how many servers of each component must be read.
+    if gaps := gaps_in_final_reads(recorded, store, copies):
         return unknown("; ".join(gaps))
     if not lost:
         return Finding.of("pass", farthest_ms, f"0 of {len(plain)} plain writes lost")

@@ -29,9 +29,8 @@ def check(recorded: Round, bound: float) -> Finding:
     if not took_effect:
         return unknown("there is no proof that the fault hit")
     proven_faults = {event.data.get("id") for event in took_effect}
-    if failed := [
-        event.data for event in recorded.fault_events("injecting") if event.data.get("id") not in proven_faults
-    ]:
+    failed = [event.data for event in recorded.fault_events("injecting") if event.data.get("id") not in proven_faults]
+    if failed:
         return unknown(f"no proof that the fault hit: {failed[0].get('fault')} of {failed[0].get('selector')}")
     if lapsed := [event.data for event in recorded.fault_events("lapsed")]:
         which = f"{lapsed[0]['fault']} of {join_names(lapsed[0]['victims'])}"

@@ -121,9 +121,8 @@ def compare_with_final_reads(
 
     def copy_in(read: FinalRead) -> ServerCopy:
         held = Counter(read.ids)
-        explained = held.keys() | set(
-            read.removed
-        )  # `gaps_in_final_reads` reports the removed ids, so they are not lost
+        # `gaps_in_final_reads` reports the removed ids, so they are not lost.
+        explained = held.keys() | set(read.removed)
         lost = [each for each in acknowledged if each not in explained]
         return ServerCopy(
             store,

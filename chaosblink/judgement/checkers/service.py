@@ -71,9 +71,10 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
     if len(degradations) > bound:
         first_few = join_names([str(fact) for fact in degradations])
         return replace(Finding.of("fail", len(degradations), *degradations), why=first_few)
-    if failed_baseline := [
+    failed_baseline = [
         str(fact) for client in clients if (fact := errors_in_last_window(client_until(client, injected_at)))
-    ]:
+    ]
+    if failed_baseline:
         return unknown(f"before the fault, {join_names(failed_baseline)}")
     if too_short := [why for each in clients if (why := _why_recording_too_short(recorded, each, injected_at))]:
         return unknown(join_names(too_short))

@@ -99,9 +99,8 @@ def storm_loss(recorded: Round, bound: float, stores: str, copies: Mapping[str, 
     lost_ids = {each for copy in on_servers for each in (*copy.lost, *copy.lost_plain)}
     if unbounded.verdict == "fail" or not lost_ids:
         return unbounded
-    if confirmed_but_lost := sum(
-        op.id in lost_ids and not server_copies.skips_replica_wait(op) for op in recorded.patient
-    ):
+    confirmed_but_lost = sum(op.id in lost_ids and not server_copies.skips_replica_wait(op) for op in recorded.patient)
+    if confirmed_but_lost:
         why = f"{confirmed_but_lost} writes that a replica had confirmed were lost"
         return Finding("fail", None, why, facts=[Fact(What.NOTE, detail=why), *unbounded.facts])
 

@@ -197,9 +197,8 @@ def _pass_if_proven(recorded: Round, acknowledged: list[AcknowledgedTransfer], w
     every_write_names_its_server = (
         not leadership.writes_without_server and leadership.terms == leadership.observed_terms
     )
-    final_terms = filter(
-        leadership.lasts_to_end, leadership.observed_terms
-    )  # of the servers that led when the recording ended
+    # The terms of the servers that led when the recording ended.
+    final_terms = filter(leadership.lasts_to_end, leadership.observed_terms)
     for term in final_terms:
         took_no_transfer = {op.id for op in term.writes}.isdisjoint(op.id for op, _ in acknowledged)
         if every_write_names_its_server and took_no_transfer:

@@ -37,11 +37,12 @@ def recovers_unaided(recorded: Round, bound: float) -> Finding:
             for fate, titles in titles_by_fate.items()
         )
         return Finding.of("fail", unserved, *facts)
-    if silent := [
+    silent = [
         each.title
         for each in clients
         if not _has_success_between(each.operations, _success_needed_since(recorded, each), undone_at)
-    ]:
+    ]
+    if silent:
         return unknown(f"no operation of {join_names(silent)} succeeded shortly before we undid the fault")
     return Finding("pass", unserved, f"{len(clients)} clients were served while the fault lasted ({fault_ms:g} ms)")
 

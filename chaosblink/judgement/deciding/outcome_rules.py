@@ -136,9 +136,8 @@ def _with_tests_excused(inputs: Sequence[RuleInput], consequences: list[Conseque
 
 def _exit_code(failing: Sequence[RuleInput], failures: Sequence[RunFailure], too_slow: bool) -> int:
     """Return the exit code for the verdicts that fail the run. The first case that applies decides."""
-    if codes_of_early_ends := [
-        each.code for each in failures if each.id == RUN_ENDS_ID or each.code == EXIT_INTERRUPTED
-    ]:
+    codes_of_early_ends = [each.code for each in failures if each.id == RUN_ENDS_ID or each.code == EXIT_INTERRUPTED]
+    if codes_of_early_ends:
         return max(codes_of_early_ends)
     if "fail" in _verdicts(failing, failures):
         return EXIT_BROKEN

@@ -83,24 +83,22 @@ def login_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -
     """Return the failed logins of all rounds, and the time without logins in the worst."""
     about_logins = [*filter(is_about_logins, verdicts)]
     promise = worst_verdict(about_logins)
-    time = time_without_service(
-        promise,
-        [(measured_round.recorded, each) for measured_round in rounds for each in measured_round.served.login_outages],
-    )
-    only_locust_is_known = any(
-        measured_round.served.login_outages and HISTORY in measured_round.recorded.problems for measured_round in rounds
-    )
-    if only_locust_is_known:  # the prober may have been down for longer
+    outages = [(each.recorded, outage) for each in rounds for outage in each.served.login_outages]
+    time = time_without_service(promise, outages)
+    lacks_probers_history = any(each.served.login_outages and HISTORY in each.recorded.problems for each in rounds)
+    if lacks_probers_history:  # only Locust's outage is known, and the prober may have been down for longer
         time = replace(time, ended=False)
-    down_at_end = [any(each.down_at_end for each in measured_round.served.login_outages) for measured_round in rounds]
+    down_at_end = [any(outage.down_at_end for outage in each.served.login_outages) for each in rounds]
     never_back = None if time.ms is None else sum(down_at_end)
+
     aftermath = aftermath_for(verdicts, rounds, lambda path: path in (LOGIN_PATH, LOCUST_PATH))
 
     # The time before a round's fault also belongs to the previous round, so a visit may be in both.
     visits_before = {visit for each in rounds for visit in each.locked_out.before}
     visits_after = {visit for each in rounds for visit in each.locked_out.after}
     locked_out_before = visits_before - visits_after
-    locked_out = sum(measured_round.people["gave up"] + measured_round.people["crowded"] for measured_round in rounds)
+    # A person is `crowded` out if too many others are waiting.
+    locked_out = sum(each.people["gave up"] + each.people["crowded"] for each in rounds)
     judgement_on_people = worst_judgement_by("people", verdicts)
     locks_people_out = judgement_on_people == FAIL and (locked_out or locked_out_before)
 
@@ -108,10 +106,10 @@ def login_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -
         verdict=worst_judgement(time.verdict, aftermath.verdict, FAIL if locks_people_out else NOT_RUN),
         time=time,
         promise=_with_figure_of_logins(promise, time),
-        probed=_sum_tries(measured_round.logins for measured_round in rounds),
-        background=_sum_tries(measured_round.served.locust for measured_round in rounds),
+        probed=_sum_tries(each.logins for each in rounds),
+        background=_sum_tries(each.served.locust for each in rounds),
         never_back=never_back,
-        slowest_ms=max((measured_round.served.slowest_login_ms or 0 for measured_round in rounds), default=0),
+        slowest_ms=max((each.served.slowest_login_ms or 0 for each in rounds), default=0),
         worse=aftermath.worse,
         needed_undo=bool(aftermath.needed_undo),
         locked_out=locked_out,
@@ -122,9 +120,9 @@ def login_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -
 
 def _with_figure_of_logins(verdict: Verdict | None, time: OutageTime) -> Verdict | None:
     """Give a promise about each interruption the figure of the logins, if it also covers writes."""
-    if not (
-        verdict and verdict.checker == EACH_OUTAGE_CHECKER and verdict.worst and covers_a_writer(verdict.terms.paths)
-    ):
+    if verdict is None or verdict.checker != EACH_OUTAGE_CHECKER:
+        return verdict
+    if not verdict.worst or not covers_a_writer(verdict.terms.paths):
         return verdict
     longest = verdict.worst if time.judged_ms is None else min(verdict.worst, time.judged_ms)
     return replace(verdict, measured=replace(verdict.measured, max=longest))
