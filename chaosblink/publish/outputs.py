@@ -30,7 +30,7 @@ from chaosblink.report.markdown import summary_markdown
 from chaosblink.report.overview import fault_view, first_page, view
 from chaosblink.report.overview.judged_run import JudgedRun, gather_judged_run
 from chaosblink.report.overview.strip import lay_out_strip
-from chaosblink.report.overview.summary import headline_facts, read_summary, summary_of
+from chaosblink.report.overview.summary import Summary, headline_facts, read_summary, summary_of
 from chaosblink.report.page import write_page
 from chaosblink.report.rounds.figures import measure_run, with_cached_figures
 from chaosblink.report.suggestions import suggest_acceptances
@@ -118,8 +118,7 @@ def _write_outputs(run: Run, earlier: EarlierRuns | None = None, decision: Decis
     snapshot.write(folder / FIGURES, figures_of_run)
     if earlier:
         earlier.store_baseline_and_trend(folder, figures_of_run)
-    runs = trend.latest_up_to(trend.entry_of(figures_of_run), trend.read(folder / TREND))
-    trend.write(folder / TREND, runs)
+    runs = _add_to_trend(folder, figures_of_run)
 
     # 5. Write what people read.
     summary = summary_of(judged, outcome)
@@ -127,9 +126,7 @@ def _write_outputs(run: Run, earlier: EarlierRuns | None = None, decision: Decis
     if compared := compare_with_stored_baseline(folder, figures_of_run):
         answer = answer_for_report(folder, compared)
         summary = with_comparison(summary, compared, answer)
-    summary_file.write(folder, summary)
-    markdown_lines = summary_markdown(summary, conditions.preflight_warnings(run))
-    text_files.write_text(folder / SUMMARY_MARKDOWN, "\n".join(markdown_lines) + "\n")
+    _write_summary_files(run, summary)
     return write_page(
         folder,
         "report.html.j2",
@@ -146,6 +143,19 @@ def _write_outputs(run: Run, earlier: EarlierRuns | None = None, decision: Decis
         decision=decision,
         first=first_page.first_page_values(summary, figures_of_run, compared, decision),
     )
+
+
+def _add_to_trend(folder: Path, figures_of_run: snapshot.Snapshot) -> list[trend.TrendEntry]:
+    """Make this run the last of the trend in its folder, and return that trend."""
+    runs = trend.latest_up_to(trend.entry_of(figures_of_run), trend.read(folder / TREND))
+    trend.write(folder / TREND, runs)
+    return runs
+
+
+def _write_summary_files(run: Run, summary: Summary) -> None:
+    summary_file.write(run.folder, summary)
+    markdown_lines = summary_markdown(summary, conditions.preflight_warnings(run))
+    text_files.write_text(run.folder / SUMMARY_MARKDOWN, "\n".join(markdown_lines) + "\n")
 
 
 def _detail_values(judged: JudgedRun, outcome: Outcome) -> TemplateValues:
