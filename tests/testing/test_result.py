@@ -6,6 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
+from chaosblink.judgement.verdicts import judge
 from chaosblink.testing import Result
 from tests.support import synthetic_run
 
@@ -88,7 +89,8 @@ def test_a_time_that_cannot_be_judged_skips_unless_the_run_is_strict(tmp_path, b
 
 @pytest.mark.long
 def test_inside_a_strict_run_such_a_test_skips_because_the_outcome_decides(tmp_path):
-    verdicts = list(result(tmp_path, "late-tick", strict=True).verdicts.values())
+    result(tmp_path, "late-tick", strict=True)
+    verdicts = [each for each in judge(tmp_path) if each.experiment == KILL]
     with pytest.raises(pytest.skip.Exception, match="not timed"):
         _ = Result(tmp_path, tmp_path / "index.html", verdicts).outage_s
 

@@ -51,14 +51,14 @@ def test_a_failed_test_fails_the_folder_and_keeps_its_secret(tmp_path):
     assert not (tmp_path / "shared").exists()
 
 
-@pytest.mark.parametrize(("strict", "word"), [(True, "INCONCLUSIVE"), (False, "BROKEN")])
+@pytest.mark.parametrize(("strict", "outcome"), [(True, (2, "INCONCLUSIVE")), (False, (1, "BROKEN"))])
 @pytest.mark.long
-def test_a_strict_session_fails_for_a_slow_machine_without_blaming_the_platform(tmp_path, strict, word):
+def test_a_strict_session_fails_for_a_slow_machine_without_blaming_the_platform(tmp_path, strict, outcome):
     shared, file = ran(tmp_path, None), tmp_path / "runs/0/run.json"
     file.write_text(json.dumps(json.loads(file.read_text()) | {"options": {"strict": strict}}))
     conclusion.conclude(shared, [report("failed", "AssertionError: not timed: the machine was slow")], 1)
     [folder] = (tmp_path / "runs").iterdir()
-    assert (decide(folder).code, decide(folder).word) == (1, word)
+    assert (decide(folder).code, decide(folder).word) == outcome
 
 
 @pytest.mark.long
