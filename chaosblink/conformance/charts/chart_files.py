@@ -9,7 +9,7 @@ from __future__ import annotations
 import io
 import re
 import tarfile
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -35,6 +35,7 @@ class ChartFiles:
     folder: str = ""
     """Its path within the outermost chart, such as `charts/cache/` or `charts/cache-1.0.0.tgz/`."""
     is_packed: bool = False
+    _parsed: dict[str, dict[str, Any]] = field(default_factory=dict, init=False, compare=False)
 
     @classmethod
     def read(cls, path: Path) -> ChartFiles:
@@ -50,7 +51,10 @@ class ChartFiles:
 
     def data(self, name: str) -> dict[str, Any]:
         """Return the mapping in a YAML file; an empty one if the chart lacks the file."""
-        return next((mapping_at(data) for _, data in kubernetes_documents(self.text(name), name)), {})
+        if name not in self._parsed:
+            documents = kubernetes_documents(self.text(name), name)
+            self._parsed[name] = next((mapping_at(data) for _, data in documents), {})
+        return self._parsed[name]
 
     @property
     def title(self) -> str:

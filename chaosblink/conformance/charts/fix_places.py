@@ -119,7 +119,7 @@ class FixLocator:
         rendered = "\n".join(self._texts_of(resource))
         candidates = {
             key: value
-            for key, value in flattened(values.effective)
+            for key, value in values.effective_by_key.items()
             if (key[: len(prefix)] == prefix or key[0] == "global") and key[-1] not in _NO_SETTINGS
         }
         by_content = {

@@ -61,6 +61,11 @@ class ValuePlaces:
         overridden = [key for key, value in flattened(self.given) if in_files.get(key) != value]
         return places | dict.fromkeys(overridden, Place(SET_OPTION, 0))
 
+    @cached_property
+    def effective_by_key(self) -> dict[Key, Any]:
+        """Every single value that the chart gets."""
+        return dict(flattened(self.effective))
+
     def value_of(self, key: Key) -> Any:
         """Return the value that the chart gets for a key."""
         return mapping_at(self.effective, *key[:-1]).get(key[-1])

@@ -67,11 +67,11 @@ def test_two_questions_take_under_five_seconds(ask, production, renders, without
     assert "the Secret vault-tls in blinkchamber-prod" in answer.stored["expected"]
 
 
-def test_all_questions_take_under_a_minute(ask, production, renders) -> None:
+def test_all_questions_take_under_fifteen_seconds(ask, production, renders) -> None:
     began = cpu_s()
     broken = ask(*production, *renders).broken
     print(f"all questions: {(used := cpu_s() - began):.1f} s of CPU")
-    assert used < 60
+    assert used < 15
     for words in ("vault.server.extraConfig", "8Gi and not 100Gi", "master.replicaCount", "redis.master.persistence"):
         assert words in broken["values-unread"]["why"]
     for name in ("postgres", "postgresql-ha-postgresql", "redis-master"):
