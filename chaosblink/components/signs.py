@@ -114,7 +114,7 @@ class Members:
     """The members that the file does not name."""
     problems: list[str] = field(default_factory=list)
     """A sentence for each other difference."""
-    may_pass: bool = False
+    may_be_temporary: bool = False
     """Whether the differences are worth a retry, because new servers need a few seconds to find each other."""
     unknown: str = ""
     """Why the servers did not list their members."""

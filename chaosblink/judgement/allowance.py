@@ -57,7 +57,7 @@ def spans_where_speed_mattered(recorded: Round, kind: Kind, finding: Finding) ->
 
     if kind is Kind.TIME and finding.measured is not None:  # without a figure, it never happened, or two servers led
         # Such a time counts from t0 or from the fault's end, so the span allows for both.
-        earliest_start = recorded.undone_at or t0
+        earliest_start = recorded.hold_ended_at or t0
         latest_start = recorded.reverted_at or t0
         return [(earliest_start, latest_start + measured_ns)]
 

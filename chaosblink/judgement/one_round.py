@@ -166,7 +166,7 @@ def _why_late_on_any_machine(
     if bound <= detection_ms:
         return Fact(What.FIXED_WAIT, ms=detection_ms, detail="failure detector")
     # 3. So does a timeout that every failover sits out. That counts only if we held the fault until service was back.
-    failover_timeouts = recorded.settings.get("waits", ()) if recorded.undone_at else ()
+    failover_timeouts = recorded.settings.get("waits", ()) if recorded.hold_ended_at else ()
     for timeout in failover_timeouts:
         if bound <= timeout["least_ms"] <= late.measured:
             return Fact(What.FIXED_WAIT, ms=timeout["least_ms"], detail="failover")

@@ -191,7 +191,7 @@ class Round:
         return max((event.at for event in self.fault_events("reverted")), default=None)
 
     @property
-    def undone_at(self) -> int | None:
+    def hold_ended_at(self) -> int | None:
         """When we began to undo a fault that was held until the clients were served (ns); None for any other fault.
 
         If the fault's time to live expired first, this is the time of that revert.

@@ -140,7 +140,7 @@ def membership_problems_and_warnings(target: FileTarget, component: str, within:
             members = servers.signs().members(servers)
         except Exception as error:  # client libraries raise their own types
             members = Members(unknown=one_line(error))
-        worth_retrying = members.problems and members.may_pass  # new servers need time to find each other
+        worth_retrying = members.problems and members.may_be_temporary  # new servers need time to find each other
         return not worth_retrying
 
     with suppress(Timeout):
@@ -150,7 +150,7 @@ def membership_problems_and_warnings(target: FileTarget, component: str, within:
     if members.unknown:
         warnings.append(f"{component}: it is not known whether the file names every member: {members.unknown}")
     # In a cluster, pods come and go, so a difference in the members is only a warning.
-    if members.may_pass and in_cluster(target):
+    if members.may_be_temporary and in_cluster(target):
         warnings += problems
         problems = []
     tolerated_unlisted = target.parts[component].written.get(UNLISTED, 0)

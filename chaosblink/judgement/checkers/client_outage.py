@@ -71,11 +71,11 @@ class Outage:
         """How many operations the path had after t0."""
         return self.failures.operations
 
-    def judged_ms(self, recorded: Round, bound: float) -> float:
+    def total_ms_for_bound(self, recorded: Round, bound: float) -> float:
         """Return the time that a bound on the whole outage is compared with."""
         return ms_to_judge(recorded, bound, self.ms, self.failures.unsteady_ms)
 
-    def judged_longest_ms(self, recorded: Round, bound: float) -> float:
+    def longest_ms_for_bound(self, recorded: Round, bound: float) -> float:
         """Return the time that a bound on each interruption is compared with."""
         return ms_to_judge(recorded, bound, self.longest_ms, max(self.failures.lengths_ms, default=0.0))
 

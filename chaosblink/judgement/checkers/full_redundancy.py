@@ -29,7 +29,7 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
             return unknown("the end of the fault was not recorded")
         counts_from = recorded.reverted_at
     else:
-        counts_from = recorded.undone_at or recorded.fault_at  # only a fault that was held has `undone_at`
+        counts_from = recorded.hold_ended_at or recorded.fault_at  # only a fault that was held has `hold_ended_at`
     excluded_ms = ns_to_ms(counts_from - recorded.fault_at)
 
     reported_ms = recorded.settings.get("redundant_ms")

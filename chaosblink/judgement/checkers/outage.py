@@ -46,7 +46,7 @@ def judge_outage(recorded: Round, client: Client, bound: float, fault_ended_at: 
     counts_from_t0 = fault_ended_at is None
     since = recorded.fault_at if fault_ended_at is None else fault_ended_at
     outage = outage_of(client, since)
-    ms = outage.judged_ms(recorded, bound)
+    ms = outage.total_ms_for_bound(recorded, bound)
     errors = group_errors(op for op in client.operations if op.end > since)
     complaint = partial(Fact, clients=[client.title], ms=ms, limit_ms=bound, errors=errors)
 
@@ -108,7 +108,7 @@ def _judge_longest_interruption(recorded: Round, client: Client, bound: float) -
     """Compare a client's longest interruption with the bound."""
     outage = outage_of(client, recorded.fault_at)
     title = client.title
-    longest_ms = outage.judged_longest_ms(recorded, bound)
+    longest_ms = outage.longest_ms_for_bound(recorded, bound)
     if longest_ms > bound:
         return compare_with_bound(
             client, longest_ms, bound, Fact(What.INTERRUPTED, [title], ms=longest_ms, limit_ms=bound)

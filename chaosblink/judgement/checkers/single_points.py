@@ -29,9 +29,9 @@ def served_without(recorded: Round, bound: float, accepted: bool = False) -> Fin
     """
     if why := next(_gaps_in_evidence(recorded), ""):
         return unknown(why)
-    assert recorded.undone_at is not None
+    assert recorded.hold_ended_at is not None
     finding = unaided.recovers_unaided(recorded, bound=0)  # its figure counts the clients without any service
-    clients_at_undo = [service.client_until(each, recorded.undone_at) for each in recorded.clients.values()]
+    clients_at_undo = [service.client_until(each, recorded.hold_ended_at) for each in recorded.clients.values()]
     if finding.verdict != "fail":
         errors = [fact for client in clients_at_undo if (fact := _recent_errors(client))]
         if errors:
@@ -54,8 +54,8 @@ def _gaps_in_evidence(recorded: Round) -> Iterator[str]:
 
     # At the end of the planned time, the experiment records which victims are still away.
     still_away = next((event.data for event in recorded.events if event.kind == STILL_AWAY_EVENT), None)
-    undone_at = recorded.undone_at
-    if still_away is None or undone_at is None or undone_at - recorded.fault_at < still_away["planned_s"] * 1e9:
+    hold_ended_at = recorded.hold_ended_at
+    if still_away is None or hold_ended_at is None or hold_ended_at - recorded.fault_at < still_away["planned_s"] * 1e9:
         yield "the fault did not last as long as planned"
     elif back := [name for name in recorded.settings["victims"] if name not in still_away["victims"]]:
         yield f"{join_names(back)} returned before we undid the fault"

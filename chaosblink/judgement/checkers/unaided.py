@@ -22,10 +22,10 @@ MIN_BAD_INTERVALS = 3
 @checks(HISTORY, TIMELINE, HOLD, T0, kind=Kind.SERVICE)
 def recovers_unaided(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` clients were without service when the fault was undone, and all others were served."""
-    if (undone_at := recorded.undone_at) is None:
+    if (hold_ended_at := recorded.hold_ended_at) is None:
         return unknown("it was not recorded that the fault lasted until the clients were served")
     clients = recorded.clients.values()
-    fault_ms = ns_to_ms(undone_at - recorded.fault_at)
+    fault_ms = ns_to_ms(hold_ended_at - recorded.fault_at)
     fates_of_unserved = {client.title: fate for client in clients if (fate := fate_if_down_at_undo(recorded, client))}
     unserved = len(fates_of_unserved)
     if unserved > bound:
@@ -40,7 +40,7 @@ def recovers_unaided(recorded: Round, bound: float) -> Finding:
     silent = [
         each.title
         for each in clients
-        if not _has_success_between(each.operations, _success_needed_since(recorded, each), undone_at)
+        if not _has_success_between(each.operations, _success_needed_since(recorded, each), hold_ended_at)
     ]
     if silent:
         return unknown(f"no operation of {join_names(silent)} succeeded shortly before we undid the fault")
@@ -49,7 +49,7 @@ def recovers_unaided(recorded: Round, bound: float) -> Finding:
 
 def fate_if_down_at_undo(recorded: Round, client: Client) -> str:
     """Return BACK_ONLY_AFTER_UNDO or NEVER_BACK if any kind of the client's requests was failing at the undo."""
-    if (undone := recorded.undone_at) is None:
+    if (undone := recorded.hold_ended_at) is None:
         return ""
     since = _success_needed_since(recorded, client)
     for operations in client.by_request().values():
@@ -62,10 +62,10 @@ def fate_if_down_at_undo(recorded: Round, client: Client) -> str:
 
 def _success_needed_since(recorded: Round, client: Client) -> int:
     """Return the time (ns) after which a client needs a success to count as served at the undo."""
-    assert recorded.undone_at is not None
+    assert recorded.hold_ended_at is not None
     # Look back for 10 s, or for longer if the client may pause for longer, or starts its operations rarely.
     look_back_ns = max(MAX_WINDOW_NS, 1e6 * client.pause_ms, 1e6 * MIN_BAD_INTERVALS * client.interval_ms)
-    return max(recorded.fault_at, recorded.undone_at - int(look_back_ns))
+    return max(recorded.fault_at, recorded.hold_ended_at - int(look_back_ns))
 
 
 def _has_success_between(operations: Sequence[Operation], since: int, until: int) -> bool:

@@ -132,9 +132,9 @@ def judged_outage_ms(outage: Outage, recorded: Round, verdict: Verdict) -> float
     """Return the time that a promise about the whole outage, or about each interruption, compares with its bound."""
     bound = inf if verdict.bound is None else verdict.bound
     return (
-        outage.judged_longest_ms(recorded, bound)
+        outage.longest_ms_for_bound(recorded, bound)
         if verdict.checker == EACH_OUTAGE_CHECKER
-        else outage.judged_ms(recorded, bound)
+        else outage.total_ms_for_bound(recorded, bound)
     )
 
 

@@ -109,7 +109,7 @@ def compare_replicas(servers: RunningServers) -> Members:
         if unseen := [server for runid, server in names_by_run_id.items() if runid not in alive]:
             cause = "so it cannot promote that server; check the address that the server announces"
             problems.append(f"{sentinel.name} does not see {', '.join(unseen)}, {cause}")
-    return Members(sorted(unlisted.values()), problems[:1], may_pass=True)
+    return Members(sorted(unlisted.values()), problems[:1], may_be_temporary=True)
 
 
 def compare_sentinels(servers: RunningServers) -> Members:
@@ -124,7 +124,9 @@ def compare_sentinels(servers: RunningServers) -> Members:
             peers = [entry for entry in connection.sentinel_sentinels(master_name) if _is_alive(entry)]
             if len(peers) + 1 < len(instances):
                 knows = f"{instance.name} knows {len(peers)} other Sentinels, but the file names {len(instances) - 1}"
-                return Members(problems=[f"{knows}; they must watch one master and reach each other"], may_pass=True)
+                return Members(
+                    problems=[f"{knows}; they must watch one master and reach each other"], may_be_temporary=True
+                )
             if surplus := len(peers) + 1 - len(instances):
                 unlisted = [entry for entry in peers if not any(_is_entry_of(server, entry) for server in instances)]
                 return Members([authority(entry["ip"], entry["port"]) for entry in unlisted or peers][:surplus])

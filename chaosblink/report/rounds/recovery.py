@@ -86,7 +86,7 @@ def failover_of(recorded: Round, stages: Recovery | None) -> Failover:
     old_leader = leadership_of(recorded).leader_at(recorded.fault_at)
     new_leader = stages.stage("new leader")
     sees_servers = MANAGED_ENDPOINT not in recorded.proof  # a managed service shows only its endpoint
-    undone_at = recorded.undone_at or recorded.reverted_at
+    hold_ended_at = recorded.hold_ended_at or recorded.reverted_at
     return Failover(
         fault_count=len(injected),
         planned=traits.planned,
@@ -96,11 +96,11 @@ def failover_of(recorded: Round, stages: Recovery | None) -> Failover:
         leader_ms=new_leader.ms if sees_servers else None,
         late_first_ack_ms=_late_first_ack_ms(recorded, new_leader),
         new_connections_ms=_new_connections_ms(recorded, stages),
-        undone_ms=None if undone_at is None else ms_after(undone_at, recorded.fault_at),
+        undone_ms=None if hold_ended_at is None else ms_after(hold_ended_at, recorded.fault_at),
         slowest_stock_client=_slowest_stock_client(recorded),
         waits=_recorded_waits(recorded),
         fault=str(injected[0].data.get("fault")),
-        fault_held_until_served=recorded.undone_at is not None,
+        fault_held_until_served=recorded.hold_ended_at is not None,
         leader=new_leader.who,
         component=recorded.led_component,
         store=recorded.store,
