@@ -22,7 +22,7 @@ def test_the_second_night_passes_and_a_tripled_outage_fails_the_third(tmp_path, 
     guide = (Path(__file__).parents[3] / "docs/guides/ci.md").read_text()
     words = shlex.split(re.search(r"\* \* \* .*chaosblink (run .*)", guide)[1])
     monkeypatch.chdir(tmp_path)
-    with on_loopback(tmp_path) as (content, sentinels):
+    with on_loopback(tmp_path, "appendonly yes") as (content, sentinels):
         content["redis"]["may_lose"] = "2s"
         written(tmp_path, content)
 
