@@ -94,15 +94,16 @@ class Round:
             rules=self.rules,
         )
 
-    @property
+    @cached_property
     def all_writes(self) -> list[Operation]:
         """Every write that the final reads are compared with, whichever client made it."""
         return [*self.our_writes, *map(self.with_path_for_loss, self.stock_written)]
 
-    @property
+    @cached_property
     def our_writes(self) -> list[Operation]:
         """Every write of the round's own writers, timed or patient."""
-        return [op for op in (*map(self.with_path_for_loss, self.operations), *self.patient) if op.writes]
+        timed = [self.with_path_for_loss(op) for op in self.operations if op.writes]
+        return timed + [op for op in self.patient if op.writes]
 
     def with_path_for_loss(self, timed: Operation) -> Operation:
         """Return a timed client's write under the path by which its loss is judged.
