@@ -45,6 +45,8 @@ def release(tmp_path_factory):
         if files.returncode:
             pytest.skip("needs the repository's history")
         subprocess.run(["tar", "-x", "-C", folder], input=files.stdout, check=True)
+    # The release sees today's entry points, but had this fault in the plug-in.
+    (folder / "chaosblink/faults/stop.py").write_text("from blinkchamber.faults.stop import Stop\n")
     path = f"{folder}:{folder}/platform/blinkchamber"
 
     def inject(place, where, fault, followers):

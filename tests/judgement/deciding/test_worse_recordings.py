@@ -17,7 +17,7 @@ from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.publish.snapshots import snapshot_of
 from chaosblink.recording import circumstances
-from chaosblink.recording.files import CIRCUMSTANCES, PROMISES
+from chaosblink.recording.files import PROMISES
 from chaosblink.recording.waivers import KnownFailure
 from tests.support import synthetic_run
 from tests.support.synthetic_scenarios import SCENARIOS, SECOND
@@ -73,8 +73,8 @@ def exit_codes(folder, sound, looser, quick):
             if compared and mode == "slow_machine":  # `run` refuses that
                 continue
             (folder / "run.json").write_text(json.dumps(facts | {"options": {mode: True}}))
-            (folder / CIRCUMSTANCES).unlink(missing_ok=True)
             with circumstances.editing(folder) as stored:
+                stored.failures, stored.passed_again, stored.was_worse = [], [], []
                 stored.known = KNOWN[known]
             if compared:
                 baseline.fail_if_worse(folder, figures)
