@@ -4,6 +4,8 @@ The user's maintenance may move a store to servers that we do not know, or lock 
 those stores under `unseen`, each with a reason (`why`). The entry also has `errors` if our clients were locked out.
 
 A promise is a release gate: a checker with a bound. The maintenance is the user's own command, such as an upgrade.
+A round is one execution of that command, and a `Finding` is a checker's result for one round. A finding passes
+through `finding_if_out_of_sight` after its checker has made it.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ def finding_if_out_of_sight(recorded: Round, promise: Promise, finding: Finding)
 
     # 1. The promise needs every server. A failure stands, unless it is only a late time.
     if promise.checker in _CHECKERS_NEEDING_ALL_SERVERS:
-        is_only_late = checker.TIMING and finding.measured is not None
+        is_only_late = checker.TIMING and finding.measured is not None  # it limits a time, and one was measured
         if is_broken and not is_only_late:
             return None
         return unknown("; ".join(entry["why"] for entry in unseen_stores.values()))
@@ -52,8 +54,11 @@ def finding_if_out_of_sight(recorded: Round, promise: Promise, finding: Finding)
         return unknown(why)
     if checker.kind is Kind.LOSS:
         # Our clients still reach the data, so look for lost writes without demanding a read of every server.
+        # The argument `copies` says how many servers of each component must have been read.
         finding = checker.check(recorded, promise.bound, **{**promise.arguments, "copies": {}})
-        return finding.plus(Fact(What.WEAKER_EVIDENCE, detail=f", because {why}") if finding.verdict == "pass" else why)
+        note = Fact(What.WEAKER_EVIDENCE, detail=f", because {why}") if finding.verdict == "pass" else why
+        return finding.plus(note)
+    # Any other promise needs only our clients, unless its checker says that it must see the servers.
     return unknown(why) if checker.needs_servers else None
 
 

@@ -2,9 +2,12 @@
 
 Such a round has no samples of the machine during its fault. The bound grows by the factor by which the machine was
 slow, plus the time for which our own clients stood still. A time within that bound is not timed, rather than broken.
+For example, a bound of 5 s becomes 10.3 s if the machine ran at half speed and our clients stood still for 0.3 s. An
+outage of 8 s is then `not timed`, and one of 12 s still fails.
 
-Only older releases recorded such rounds. `late` is a failed finding about a time, and `recheck` calls its checker again
-with another round and bound. t0 is the moment at which the fault took effect.
+Only older releases recorded such rounds. A round is one injection of a fault, which took effect at t0. A promise is a
+checker function with a bound. `late` is its failed finding about a time, and `recheck` calls the checker again with
+another round and bound.
 """
 
 from __future__ import annotations
@@ -33,6 +36,7 @@ def excuse_slow_machine(recorded: Round, promise: Promise, late: Finding, rechec
     bound = promise.bound
     if bound is None or late.measured is None:  # without a figure, service never returned
         return late
+    # With a bound of 0, the figure is a count and no duration, so every stall after t0 counts.
     stalled = stalled_ms(recorded, late.measured if bound else inf)
     stall = f"our clients stood still for {stalled:g} ms" if stalled else ""
     reasons = " and ".join(reason for reason in (machine_state_text, stall) if reason)
@@ -53,7 +57,7 @@ def excuse_slow_machine(recorded: Round, promise: Promise, late: Finding, rechec
 
 
 def machine_factor(recorded: Round) -> tuple[float, str]:
-    """Return the factor by which the machine extends a bound, and why. A time within it is not timed, not broken."""
+    """Return the factor by which a slow or busy machine extends a bound, and the reason; else 1 and no text."""
     state = machine.machine_state(recorded)
     return (_factor(state), str(state)) if state else (1.0, "")
 
@@ -74,7 +78,8 @@ def _operations_slowed_by_machine(client: Client, factor: float, stalled: list[S
     operation is excused if it overlaps a slow but answered operation, or if stalls took half of its limit. Without
     either sign of a slow machine, the server is to blame.
     """
-    limit_ns = client.limit_ms * 1e6
+    limit_ns = client.limit_ms * 1e6  # the longest time that one operation may take
+    # A late operation was answered after that limit (TOO_SLOW), or not at all before its deadline.
     late = [op for op in client.operations if op.reason == TOO_SLOW or "deadline" in op.reason]
     late_spans = merge_spans((op.start, op.end) for op in late)
     late_ns = sum(end - start - ns_covered_by(stalled, start, end) for start, end in late_spans)

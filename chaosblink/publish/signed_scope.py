@@ -1,13 +1,16 @@
 """Works out the scope of a signature: what the run tested, in how many rounds (repetitions), and under which load.
 
-The scope is signed with the decision, so that `chaosblink verify` can later require any of it. A verdict is the result
-of one promise (an assertion) in one experiment. Conformance tests count as one more experiment.
+The scope is signed with the decision, so that `chaosblink verify` can later require any of it. Signing builds it in
+two steps: `scope_of_verdicts`, then `with_recorded_facts`. Verifying calls `upgrade_scope`.
+
+A verdict is the result of one promise (an assertion) in one experiment. Conformance tests count as one more experiment.
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from chaosblink.recording.files import ROUND, read_object
 from chaosblink.recording.recorded_run import Run, read_run
@@ -53,15 +56,11 @@ def with_recorded_facts(scope: SignedScope, folder: Path) -> SignedScope:
     run = read_run(folder)
     rounds, loads, rates = {}, {}, {}
     for name in (each.name for each in run.experiments if each.name in scope.experiments):
-        all_rounds = [read_object(file, problems={}) for file in sorted((folder / name).glob(f"round-*/{ROUND}"))]
-        ended = [facts for facts in all_rounds if facts and not facts.get("ended_early")]
-        # Retries do not count. Counting distinct start times also leaves out copies of a round's folder.
-        starts = {facts.get("monotonic_ns", index) for index, facts in enumerate(ended) if not facts.get("repeats")}
-        rounds[name] = len(starts)
-        loads[name] = ", then ".join(dict.fromkeys(str(facts["load"]) for facts in ended if facts.get("load")))
-        # `offered` has the requests a second. Without it, they are parsed from the words of `load`.
-        per_second = [facts.get("offered") or lowest_rate_in_words(str(facts.get("load"))) for facts in ended]
-        rates[name] = min(per_second, default=0)
+        ended = _rounds_that_ended(folder / name)
+        rounds[name] = _count_without_retries(ended)
+        distinct_loads = dict.fromkeys(str(facts["load"]) for facts in ended if facts.get("load"))
+        loads[name] = ", then ".join(distinct_loads)
+        rates[name] = min((_requests_per_s(facts) for facts in ended), default=0)
     return replace(
         scope,
         subject=str(run.facts.get("subject") or ""),
@@ -75,19 +74,41 @@ def with_recorded_facts(scope: SignedScope, folder: Path) -> SignedScope:
     )
 
 
+def _rounds_that_ended(experiment_folder: Path) -> list[dict[str, Any]]:
+    """Return the content of round.json for each round that ran to its end. An unreadable file is left out."""
+    all_rounds = [read_object(file, problems={}) for file in sorted(experiment_folder.glob(f"round-*/{ROUND}"))]
+    return [facts for facts in all_rounds if facts and not facts.get("ended_early")]
+
+
+def _count_without_retries(rounds: list[dict[str, Any]]) -> int:
+    """Count the rounds that repeat no other. Copies of a round's folder have the same start time, and count once."""
+    starts = {facts.get("monotonic_ns", index) for index, facts in enumerate(rounds) if not facts.get("repeats")}
+    return len(starts)
+
+
+def _requests_per_s(round_facts: dict[str, Any]) -> float:
+    """Return a round's load as a number. If round.json has it only in words, it is parsed from those."""
+    per_second: float = round_facts.get("offered") or lowest_rate_in_words(str(round_facts.get("load")))
+    return per_second
+
+
 def upgrade_scope(signed: SignedScope, run: Path) -> SignedScope:
-    """Return a signed scope with the fields that earlier releases did not sign, read from its unchanged run."""
+    """Return a signed scope with the fields that earlier releases did not sign, read from its unchanged run.
+
+    The oldest scopes name only the experiments, so they get all recorded facts. Later ones have `tool`, and may lack
+    only `tested`.
+    """
     if signed.tool and signed.tested:
         return signed
     recorded = with_recorded_facts(signed, run)
-    has_only_names = signed.experiments and not signed.tool  # the first scopes had none of these facts
-    if has_only_names:
+    names_only_experiments = signed.experiments and not signed.tool
+    if names_only_experiments:
         return recorded
     return replace(signed, tested=signed.tested or recorded.tested)
 
 
 def _image_digests(run: Run) -> dict[str, list[str]]:
-    """Return the digests of each image that ran, in any shard."""
+    """Return the digests of each image that ran, in any shard (a part of a run that was split up)."""
     by_image: dict[str, set[str]] = {}
     for facts in run.facts_with_shards:
         for name, ran in facts.get(IMAGES, {}).items():

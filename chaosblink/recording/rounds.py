@@ -55,14 +55,20 @@ class Round:
     operations: list[Operation] = field(default_factory=list)
     """The operations of the timed clients."""
     events: list[Event] = field(default_factory=list)
+    """The timeline: faults, the servers' roles, and samples of the machine."""
     final_reads: list[FinalRead] = field(default_factory=list)
     event_reads: list[EventRead] = field(default_factory=list)
+    """The events that ZITADEL has stored, and those that its consumers have received. They are not in the timeline."""
     applications: list[Operation] = field(default_factory=list)
     """The writes of the stock clients."""
     sessions: list[Operation] = field(default_factory=list)
+    """The uses of sessions and tokens from before the fault."""
     metrics: list[Event] = field(default_factory=list)
+    """The alerts and samples of the platform's own monitoring."""
     restored: list[FinalRead] = field(default_factory=list)
+    """The contents of the servers that were restored from a backup."""
     transfers: list[Transfer] = field(default_factory=list)
+    """The balances that each transfer between two accounts has read, as in Jepsen's bank test."""
     load: list[dict[str, Any]] | None = None
     """The load generator's requests; None if its file is missing, as it may be in a copy of a run."""
     problems: dict[str, str] = field(default_factory=dict)
@@ -249,7 +255,7 @@ class Round:
 
     @cached_property
     def clients(self) -> dict[str, Client]:
-        """The probers, stock clients and Locust by path. They decide availability, while `written` decides loss."""
+        """The timed and stock clients and Locust, by path. They decide availability, and `all_writes` decides loss."""
         paths = self.settings.get("paths", {})
         return build_clients(
             paths, self.operations, self.applications, self.load or (), self.excused, arrives=bool(self.arrivals)

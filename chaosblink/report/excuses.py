@@ -4,7 +4,8 @@ A promise is an assertion about an experiment. Options such as `--slow-machine` 
 entry in the user's file of known failures (`--known`). An entry may have a ceiling, which is the worst figure that it
 accepts. When the run is signed, each known failure becomes a waiver.
 
-An `Outcome` is the decision on a whole run, and its `Grounds` are what that was decided from.
+An `Outcome` is the decision on a whole run, and its `Grounds` are what that was decided from. A verdict's `key` is
+`experiment/promise`. The public functions return sentences for the terminal and the report.
 """
 
 from __future__ import annotations
@@ -32,8 +33,8 @@ def excuses_by_promise(outcome: Outcome) -> dict[str, str]:
     """Say for each `experiment/promise` that was let pass why it does not fail the run."""
     known = waivers_for_known_failures(outcome)
     return {
-        key: _known_failure_excuse(known[key]) if key in known else _EXCUSES[why]
-        for key, why in outcome.let_pass.items()
+        key: _known_failure_excuse(known[key]) if key in known else _EXCUSES[consequence]
+        for key, consequence in outcome.let_pass.items()
     }
 
 
@@ -82,7 +83,13 @@ def describe_excess(compared: CeilingComparison) -> str:
 
 
 def _about_second_chances(grounds: Grounds) -> Iterator[str]:
-    """Say which other promises, other baseline or second try the outcome rests on."""
+    """Warn if the run had a second chance to pass. There are three kinds:
+
+    1. `report --promises FILE` has judged it again by other promises. `overruled` has the failures by its own promises
+       that the file judges differently.
+    2. It was compared with a baseline (an earlier run) before, and was worse.
+    3. It is the second run of `--confirm`.
+    """
     if grounds.other_promises:
         yield f"Judged by other promises than the run's own: {grounds.other_promises}."
     if grounds.overruled:
@@ -94,7 +101,10 @@ def _about_second_chances(grounds: Grounds) -> Iterator[str]:
 
 
 def _about_weak_ceilings(grounds: Grounds) -> Iterator[str]:
-    """Name the entries of `--known` that would let a failure get worse unnoticed."""
+    """Name the entries of `--known` that would let a failure get worse unnoticed.
+
+    Such an entry either has no ceiling, or it limits the number of slow clients and not how slow they are.
+    """
     unlimited = []
     limited_by_count = []
     with_figures = [each for each in grounds.verdicts if each.unit and each.verdict not in (UNKNOWN, NOT_RUN)]
@@ -102,7 +112,7 @@ def _about_weak_ceilings(grounds: Grounds) -> Iterator[str]:
         ceilings = [entry.ceiling for entry in entries_about(verdict, grounds.entries)]
         if None in ceilings:
             unlimited.append(verdict.key)
-        # The figure is a number of slow clients, and we also know how slow they were, which a count does not limit.
+        # The figure is a number of slow clients, and `harm.ms` says how slow they were.
         could_use_a_time = counts_clients(verdict) and verdict.measured.harm and verdict.measured.harm.ms
         if could_use_a_time and any(ceiling and not is_duration(ceiling) for ceiling in ceilings):
             limited_by_count.append(verdict.key)
@@ -127,12 +137,11 @@ def _about_let_pass(outcome: Outcome) -> Iterator[str]:
 def _about_needless_entries(grounds: Grounds) -> Iterator[str]:
     """Name the entries of `--known` whose promise was kept, and those whose promise the run does not have."""
     verdicts = [*grounds.verdicts, *grounds.overruled]
-    words_by_entry = {
-        waiver.promise: {each.verdict for each in verdicts if waiver.covers(each.key)}
-        for entry in grounds.circumstances.known
-        for waiver in entry.waivers
-    }
-    if kept := [name for name, words in words_by_entry.items() if words - {NOT_RUN} == {PASS}]:
+    results_by_entry: dict[str, set[str]] = {}  # the results of the promises that it covers, such as {PASS, NOT_RUN}
+    for entry in grounds.circumstances.known:
+        for waiver in entry.waivers:
+            results_by_entry[waiver.promise] = {each.verdict for each in verdicts if waiver.covers(each.key)}
+    if kept := [name for name, results in results_by_entry.items() if results - {NOT_RUN} == {PASS}]:
         yield f"Listed as known, but kept in this run: {', '.join(kept)}. Remove what is no longer needed."
-    if absent := [name for name, words in words_by_entry.items() if not words]:
+    if absent := [name for name, results in results_by_entry.items() if not results]:
         yield f"Listed as known, but not part of this run: {join_names(absent)}."

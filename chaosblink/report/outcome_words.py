@@ -2,7 +2,7 @@
 
 A promise is an assertion about an experiment. It has a `Verdict`, as each test does, which is `not timed` if the
 machine was too slow to judge it. An `Outcome` is the decision on a whole run, and its `grounds` are what that was
-decided from.
+decided from. A *known failure* is a broken promise that the user has accepted in advance, perhaps up to a *ceiling*.
 """
 
 from __future__ import annotations
@@ -32,14 +32,20 @@ def headline_sentence(outcome: Outcome) -> str:
         text = "the machine was too slow to judge anything"
     elif decision.too_slow:
         text += "; the machine was too slow for this platform"
-    elif decision.word == "INCONCLUSIVE" and grounds.known.above_ceiling:
+    elif decision.word == "INCONCLUSIVE" and grounds.known.above_ceiling:  # worse than its known failure allows
         text += ", and a time is above its ceiling"
     if outcome.known:
         text += f"; {counted(len(outcome.known), 'known failure')}"
-    # `grounds.failures` are those of the run as a whole, such as its comparison with a baseline.
-    if comparisons := [each.verdict for each in grounds.failures if each.id == NOT_WORSE_ID]:
+    return text + _clauses_on_run_failures(outcome)
+
+
+def _clauses_on_run_failures(outcome: Outcome) -> str:
+    """Return a clause for the failures of the run as a whole, such as its comparison with an earlier run."""
+    failures = outcome.grounds.failures
+    text = ""
+    if comparisons := [each.verdict for each in failures if each.id == NOT_WORSE_ID]:
         text += "; worse than the baseline" if FAIL in comparisons else "; cannot tell if it is worse than the baseline"
-    others = [each.sentence for each in grounds.failures if each.id not in (RUN_IS_JUDGED_ID, NOT_WORSE_ID)]
+    others = [each.sentence for each in failures if each.id not in (RUN_IS_JUDGED_ID, NOT_WORSE_ID)]
     if unmet := [sentence[:1].lower() + sentence[1:] for sentence in others]:
         text += f"; not met: {join_names(list(dict.fromkeys(unmet)))}"
     return text
@@ -73,6 +79,7 @@ def _count_tests(tests: list[Verdict], noun: str) -> str:
 
 
 def _count_promises(verdicts: list[Verdict], left_out: Collection[str]) -> str:
+    """Return a text such as `38 of 40 promises kept, 2 broken, 1 fault and 3 promises not run`."""
     counts = Counter(each.verdict for each in verdicts)
     clauses = [f"{counts[PASS]} of {len(verdicts) - counts[NOT_RUN]} promises kept"]
     clauses += [f"{counts[result]} {VERDICT_WORDS[result]}" for result in NOT_KEPT if counts[result]]
@@ -88,7 +95,7 @@ def _count_promises(verdicts: list[Verdict], left_out: Collection[str]) -> str:
 
 def advice_if_not_timed(run: Run, verdicts: list[Verdict]) -> str:
     """Return what to do about the promises that were not timed."""
-    if run.plan.get("stopped"):
+    if run.plan.get("stopped"):  # the machine was so slow that the run ended early
         return "Next, leave out parts of the platform, end other programs, or use a faster machine."
     not_timed = [verdict for verdict in verdicts if verdict.verdict == NOT_TIMED]
     again = list(dict.fromkeys(verdict.experiment for verdict in not_timed))

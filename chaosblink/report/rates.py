@@ -1,8 +1,14 @@
 """Reads the request rates that a run chose, for the report and for comparisons between runs.
 
-They are the `rates` of run.json. Its `paths` has the interval of each measuring client, and `pace` is the factor by
-which those were slowed down. `offered` is the background load from Locust, and `capacity` what the platform served
-without a fault, both in requests a second. A combined run has one such record for each shard.
+They are the `rates` of run.json, which has these keys:
+
+- `paths`: the `interval_ms` of each measuring client (prober). Those whose name begins with USER_PATH_PREFIX call the
+  user's own application.
+- `pace`: the factor by which the probers were slowed down.
+- `offered`: the background load from Locust, in requests a second. Without it, Locust has a fixed number of `users`.
+- `capacity`: the requests a second that the platform served without a fault.
+
+A run may be combined from several shards that ran separately. It then has one such record for each shard.
 """
 
 from __future__ import annotations
@@ -42,6 +48,7 @@ def _parameters_of_shard(recorded: dict[str, Any]) -> dict[str, Any]:
     capacity = recorded.get("capacity")
     if offered and capacity:
         # The measured capacity differs in every run, and so do the rates that follow from it. Only the share is stable.
+        # So we state the share, and leave out the user's paths. 62 of 120 requests a second are "about 50 %".
         percent = round(100 // _ROUNDING_PERCENT * offered / capacity) * _ROUNDING_PERCENT
         users: Any = f"arriving with about {percent} % of the capacity"
         paths = {name: interval for name, interval in paths.items() if not name.startswith(USER_PATH_PREFIX)}

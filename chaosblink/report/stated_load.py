@@ -28,35 +28,41 @@ def describe_load(rounds: Sequence[Round]) -> str:
     is_same_everywhere = len(by_load) == 1 and all(each.settings.get("load") for each in rounds)
     sentences = []
     for load, its_rounds in by_load.items():
-        where = (
-            ""
-            if is_same_everywhere
-            else f" in {join_names(list(dict.fromkeys(each.experiment for each in its_rounds)))}"
-        )
+        experiments = list(dict.fromkeys(each.experiment for each in its_rounds))
+        where = "" if is_same_everywhere else f" in {join_names(experiments)}"
         sentences += [f"The load was {load}{where}.", _describe_application_rates(its_rounds)]
     return " ".join(filter(None, sentences))
 
 
 def describe_people(rounds: Iterable[Counter[str]]) -> str:
-    """Say what became of the people who came to log in during these rounds; empty if none came."""
-    counts = sum(rounds, Counter[str]())  # by outcome
+    """Say what became of the people who came to log in during these rounds; empty if none came.
+
+    Each round counts its people by outcome, such as `gave up` or DELAYED.
+    """
+    counts = sum(rounds, Counter[str]())
+    never_sent = counts["behind"]  # they were planned, but our load generator fell behind
+    crowded_out = counts["crowded"]  # they found too many others waiting
     sentences = []
-    if arrived := counts.total() - counts["behind"]:  # `behind`: planned, but our generator never sent them
-        locked_out = counts["gave up"] + counts["crowded"]
+    if arrived := counts.total() - never_sent:
+        locked_out = counts["gave up"] + crowded_out
         fate = f"{locked_out:,} never got in" if locked_out else "all got in"
-        waited = f"; {counts[DELAYED]:,} had to retry or wait over {REQUEST_LIMIT_MS / 1000:g} s"
-        sentences.append(f"Of {arrived:,} people who came to log in, {fate}{waited if counts[DELAYED] else ''}.")
-    if counts["crowded"]:
-        sentences.append(f"{counts['crowded']:,} could not even try, because too many were waiting.")
-    if counts["behind"]:
-        sentences.append(f"Our load generator fell behind and left out {counts['behind']:,} of the planned people.")
+        if counts[DELAYED]:
+            fate += f"; {counts[DELAYED]:,} had to retry or wait over {REQUEST_LIMIT_MS / 1000:g} s"
+        sentences.append(f"Of {arrived:,} people who came to log in, {fate}.")
+    if crowded_out:
+        sentences.append(f"{crowded_out:,} could not even try, because too many were waiting.")
+    if never_sent:
+        sentences.append(f"Our load generator fell behind and left out {never_sent:,} of the planned people.")
     return " ".join(sentences)
 
 
 def describe_sent_load(rounds: Sequence[Mapping[str, float]]) -> str:
     """Word the requests a second that each source of load really sent. Each round has them by source."""
     sources = dict.fromkeys(source for each in rounds for source in each)
-    parts = [f"{_format_range([each[source] for each in rounds if source in each])} {source}" for source in sources]
+    parts = []
+    for source in sources:
+        rates = [each[source] for each in rounds if source in each]
+        parts.append(f"{_format_range(rates)} {source}")
     return f"Requests really sent each second: {', '.join(parts)}." if parts else ""
 
 

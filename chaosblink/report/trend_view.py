@@ -49,12 +49,7 @@ def trend_view(own: Snapshot, runs: Sequence[TrendEntry]) -> TemplateValues | No
     charts: dict[str, list[TemplateValues]] = {}
     for key in runs[-1].figures:
         figure = own.figures[key]
-        points = {}
-        for x, run in zip(xs, runs, strict=True):
-            # Older runs did not count held-up requests as an outage, and would make this run look like a regression.
-            was_measured_differently = figure.counts_held and not run.counts_held
-            if key in run.figures and not was_measured_differently:
-                points[x] = _Point(*run.figures[key])
+        points = _points_by_x(key, figure, xs, runs)
         title = own.experiments[figure.experiment].title
         charts.setdefault(title, []).append(_chart_values(figure, points))
     return {
@@ -70,12 +65,30 @@ def trend_view(own: Snapshot, runs: Sequence[TrendEntry]) -> TemplateValues | No
     }
 
 
+def _points_by_x(key: str, figure: Figure, xs: list[float], runs: Sequence[TrendEntry]) -> dict[float, _Point]:
+    """Return a point for each run that has measured the promise `key` in the same way as this run.
+
+    With `counts_held`, an outage includes the time in which requests hung. Older runs counted only failed requests, and
+    would make this run look like a regression.
+    """
+    points = {}
+    for x, run in zip(xs, runs, strict=True):
+        was_measured_differently = figure.counts_held and not run.counts_held
+        if key in run.figures and not was_measured_differently:
+            points[x] = _Point(*run.figures[key])
+    return points
+
+
 def _what_was_tested(run: TrendEntry) -> str:
     return abbreviate_commit(run.subject) or f"BlinkChaos {run.commit}"
 
 
 def _chart_values(figure: Figure, points: dict[float, _Point]) -> TemplateValues:
-    """Return the texts and SVG paths of one promise. `points` has the runs by their x."""
+    """Return the texts and SVG paths of one promise. `points` has the runs by their x.
+
+    The chart has a horizontal line at the promise's bound (`limit`), and a `line` through the runs. A run that kept the
+    promise gets a dot, and any other a cross.
+    """
     values = [point.worst for point in points.values()]
     highest = max(value or 0 for value in (*values, figure.bound))
     scale = highest or 1

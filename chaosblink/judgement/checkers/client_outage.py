@@ -5,6 +5,15 @@ the moment at which the fault took effect, and a client is known by its path, su
 
 A *prober* starts operations at a fixed rate, without waiting for earlier ones. It is *steady* if that rate is high.
 Other clients, such as ordinary client libraries, wait for each answer.
+
+`outage_of` finds an outage in three steps:
+
+1. Take the spans in which operations were *bad*, which means that their outcome is not `ok`.
+2. Add the spans in which the client waited unusually long for a success (`_long_waits`).
+3. Join two spans if the service between them was so brief that it may have been luck.
+
+For example, requests fail from t0 to 2 s, one succeeds, and the next ones hang until 5 s. That is one interruption of
+5 s. `Outage.failures` describes the bad operations alone, without the held ones.
 """
 
 from __future__ import annotations
@@ -73,7 +82,8 @@ class Outage:
 
     def total_ms_for_bound(self, recorded: Round, bound: float) -> float:
         """Return the time that a bound on the whole outage is compared with."""
-        return ms_to_judge(recorded, bound, self.ms, self.failures.unsteady_ms)
+        failing_ms = self.failures.unsteady_ms  # until the first recovery, plus each later series of bad operations
+        return ms_to_judge(recorded, bound, self.ms, failing_ms)
 
     def longest_ms_for_bound(self, recorded: Round, bound: float) -> float:
         """Return the time that a bound on each interruption is compared with."""
@@ -103,7 +113,8 @@ def outage_of(client: Client, t0: int) -> Outage:
 
 def _interruption_spans(client: Client, t0: int) -> list[Span]:
     """Return when a client's operations failed or were held (ns), without the gaps that only luck has left."""
-    # A request in flight at t0 may die with its server while all others succeed. It counts only if it has no others.
+    # A request in flight at t0 may die with its server while all later ones succeed. That is no outage for a client
+    # that sends many requests at once. For a client that sends one at a time, it is.
     if client.is_prober or client.path == LOCUST_PATH:
         operations = [op for op in client.operations if op.start > t0]
     else:
@@ -138,16 +149,17 @@ class _Wait(NamedTuple):
 def _long_waits(client: Client, t0: int) -> Iterator[Span]:
     """Yield each unusually long wait that ended after `t0`.
 
-    A steady prober's stalls count as one wait if only a lucky success or two lie between them.
+    A *stall* is a steady prober's wait that may be too short to be an outage by itself. Several stalls count as one
+    wait if only a lucky success or two lie between them. So stalls of 0.6 s and 0.7 s can make an outage of 1.3 s.
     """
     is_frequent = client.interval_ms <= MAX_STEADY_INTERVAL_MS
     steady_interval_ns = round(client.interval_ms * 1e6) if is_frequent else 0
     is_steady = steady_interval_ns > 0
-    shortest_outage_ns = {
+    shortest_outage_ns = {  # for each kind of request, since each has its own usual latency
         request: _shortest_wait_ns(operations, t0, is_steady) for request, operations in client.by_request().items()
     }
     stalled_since = 0
-    successes_since_stall = inf
+    successes_since_stall = inf  # there was no stall yet
     for wait in _wait_before_each_success(client, steady_interval_ns):
         if wait:
             start = wait.start
@@ -168,7 +180,7 @@ def _wait_before_each_success(client: Client, steady_interval_ns: int) -> Iterat
     A request that hangs although a later one has succeeded no longer counts as waiting.
     """
     operations = client.operations
-    # An excused operation stands for one that was answered at once.
+    # Operations are excused to test whether our slow machine explains an outage. They count as answered at once.
     ends = [op.start if op.id in client.excused else op.end for op in operations]
     successes = sorted((ends[index], index) for index, op in enumerate(operations) if op.outcome == "ok")
     previous_success_at = -inf

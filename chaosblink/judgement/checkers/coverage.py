@@ -1,8 +1,13 @@
 """Decides whether a round's recording is dense enough to count. Otherwise, an outage could have gone unseen.
 
-A round is one injected fault, which took effect at t0, and `recorded.settings` is its round.json. A path names one
-client and its route, such as `vault/fresh`. A prober is a client that starts operations at a fixed rate, without
-waiting for earlier ones. Other clients, such as Locust's users, wait for each answer.
+The checkers ask this module before they let a round pass. It looks for three gaps: a client sent too few operations
+(`why_too_few_operations`), the stated load was not sent (`why_load_is_unproven`), or a file was cut off
+(`describe_truncated_files`).
+
+A round is one injected fault, which took effect at t0 (also `fault_at`, in ns), and `recorded.settings` is its
+round.json. A path names one client and its route, such as `vault/fresh`. A prober is a client that starts operations at
+a fixed rate, without waiting for earlier ones; an operation's `due` is when it should have started. Other clients, such
+as Locust's users, wait for each answer.
 """
 
 from __future__ import annotations
@@ -58,7 +63,7 @@ def count_operations(recorded: Round, path: str, recovered_at: int | None) -> Op
 
 def why_too_few_operations(recorded: Round, path: str, recovered_at: int | None) -> str:
     """Return why this path's recording is too thin to count; empty if it counts."""
-    client = recorded.clients_for(path)[0]
+    client = recorded.clients_for(path)[0]  # the path's own client; for logins, Locust would follow
     if not client.is_prober:  # it has no fixed rate to compare with
         return why_client_was_idle(recorded, client)
     if path not in recorded.paths():
@@ -114,16 +119,19 @@ def why_client_was_idle(recorded: Round, client: Client) -> str:
     end = max(t0, _clients_stopped_at(recorded))
     busy = [(op.start, op.end) for op in operations if op.end > t0]
     active = merge_spans([(t0, t0), (end, end), *busy])  # the two empty spans reveal a gap at either end
-    stalled = client_stalls(recorded)
+    stalled = client_stalls(recorded)  # the spans in which our own clients' process stood still do not count as idle
     for (_, stopped), (resumed, _) in pairwise(active):
         idle_ms = ns_to_ms(resumed - stopped - ns_covered_by(stalled, stopped, resumed))
-        if idle_ms > client.pause_ms:
+        if idle_ms > client.pause_ms:  # its longest normal pause between two operations
             return f"{client.title} stopped for {idle_ms:g} ms after the fault, or waited for an answer to the end"
     return ""
 
 
 def why_load_is_unproven(recorded: Round) -> Fact | str:
-    """Return why the round was not under its stated load until its end; empty if it was."""
+    """Return why the round was not under its stated load until its end; empty if it was.
+
+    `recorded.load` has the requests of Locust, the load generator. A `Fact` is a reason that the report can recognize.
+    """
     if recorded.load is None:
         return "the load generator's logins.jsonl is missing" if recorded.settings.get("under_load") else ""
     served = [request["end"] for request in recorded.load if request["ok"]]
@@ -137,8 +145,11 @@ def why_load_is_unproven(recorded: Round) -> Fact | str:
 
 
 def describe_truncated_files(recorded: Round) -> Iterator[str]:
-    """Yield a sentence for each recording that has lost its end since the round, as in a copy that broke off."""
-    for name, (lines_then, ending_then) in recorded.settings.get("ends", {}).items():
-        lines_now, ending_now = recording_end(recorded.folder / name)
-        if lines_now < lines_then and ending_now != ending_then:
+    """Yield a sentence for each recording that has lost its end since the round, as in a copy that broke off.
+
+    `ends` in round.json has each file's number of lines and a checksum of its last line, from when the round ended.
+    """
+    for name, (lines_then, checksum_then) in recorded.settings.get("ends", {}).items():
+        lines_now, checksum_now = recording_end(recorded.folder / name)
+        if lines_now < lines_then and checksum_now != checksum_then:
             yield f"{name} ends early, with {lines_now} of {lines_then} lines"

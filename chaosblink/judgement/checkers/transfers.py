@@ -6,6 +6,12 @@ balances must add up to 0, and each transfer must read what the previous one wro
 A transfer is part of an ordinary write, and has that operation's id. `Transfer.found` is what it read: for each
 account, the id of the last transfer and the balance. A write that was not acknowledged is *unsure*: it may have been a
 transfer, and may have taken effect.
+
+The balances put the transfers in order. If `w9` reads {"a": ("w5", -2), "b": ("w5", 2)}, then `w5` has *place* 2 in
+that order, and `w9` has place 3.
+
+There are two checkers, which each judge one round (one injected fault). `check` demands that some serial order explains
+all reads. `reads_in_order` demands that the order also agrees with the clock.
 """
 
 from __future__ import annotations
@@ -48,7 +54,11 @@ def check(recorded: Round, bound: float) -> Finding:
 
 @checks(HISTORY, TIMELINE, TRANSFERS, T0, wrong_data="wrong reads")
 def reads_in_order(recorded: Round, bound: float) -> Finding:
-    """Check that at most `bound` accesses to an account show a stale read."""
+    """Check that at most `bound` accesses to an account show a stale read.
+
+    First, each account must be linearizable as a register. Then, if `bound` allows no stale read at all, the order that
+    the balances give must agree with the transfers' start and end times.
+    """
     acknowledged = acknowledged_transfers(recorded)
     try:
         wrong = find_contradiction(register_accesses(recorded.operations, acknowledged))
@@ -124,7 +134,12 @@ def unserializable_transfers(transfers: Iterable[Transfer], unsure: Collection[s
 
     if impossible := next(filter(is_impossible, transfers), None):
         return [impossible]
+    return _first_conflict_over_places(transfers)
 
+
+def _first_conflict_over_places(transfers: list[Transfer]) -> list[Transfer]:
+    """Return two transfers whose reads give one place to two ids, or two places to one id; empty if none do."""
+    by_id = {transfer.id: transfer for transfer in transfers}
     # The id at each place, and the place of each id. Each comes with its witness: the transfer whose read showed it.
     holders: dict[int, tuple[str, Transfer]] = {}
     places: dict[str, tuple[int, Transfer]] = {}
@@ -188,19 +203,34 @@ def _describe_access(access: Access, since: int) -> str:
 
 
 def _pass_if_proven(recorded: Round, acknowledged: list[AcknowledgedTransfer], why: str) -> Finding:
-    """Return a pass, unless too few transfers were acknowledged to prove anything."""
+    """Return a pass, unless too few transfers were acknowledged to prove anything.
+
+    There must be transfers before the fault and after it, and one of them must have reached the last leader.
+    """
     before = sum(op.end <= recorded.fault_at for op, _ in acknowledged)
     after = sum(op.start > recorded.fault_at for op, _ in acknowledged)
     if not before or not after:
         return unknown(f"{before} transfers were acknowledged before the fault and {after} after it: nothing is proven")
-    leadership = leadership_of(recorded, store_of(acknowledged[0][0].path))
+    leader = _last_leader_without_transfer(recorded, acknowledged)
+    if leader is not None:
+        return unknown(f"{leader} led at the end, but no transfer reached it: nothing is proven")
+    return Finding("pass", 0, f"{len(acknowledged)} transfers: {why}")
+
+
+def _last_leader_without_transfer(recorded: Round, acknowledged: list[AcknowledgedTransfer]) -> str | None:
+    """Return a server that led when the recording ended, but took no transfer; None if none is known.
+
+    A *term* is a span of time in which one server led, with the writes that it acknowledged.
+    """
+    first_write, _ = acknowledged[0]
+    leadership = leadership_of(recorded, store_of(first_write.path))
     every_write_names_its_server = (
         not leadership.writes_without_server and leadership.terms == leadership.observed_terms
     )
-    # The terms of the servers that led when the recording ended.
-    final_terms = filter(leadership.lasts_to_end, leadership.observed_terms)
-    for term in final_terms:
-        took_no_transfer = {op.id for op in term.writes}.isdisjoint(op.id for op, _ in acknowledged)
-        if every_write_names_its_server and took_no_transfer:
-            return unknown(f"{term.server} led at the end, but no transfer reached it: nothing is proven")
-    return Finding("pass", 0, f"{len(acknowledged)} transfers: {why}")
+    if not every_write_names_its_server:  # then we cannot tell which server took a transfer
+        return None
+    transfer_ids = {op.id for op, _ in acknowledged}
+    for term in leadership.observed_terms:
+        if leadership.lasts_to_end(term) and transfer_ids.isdisjoint(op.id for op in term.writes):
+            return term.server
+    return None

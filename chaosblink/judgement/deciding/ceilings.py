@@ -2,7 +2,8 @@
 
 A team can list a broken promise (release gate) as known. The entry's *ceiling* is the most that it accepts, such as `3`
 or `12s`. A verdict has one *figure* for each round (injected fault). If that is a count, such as lost writes, the
-verdict may also have a `Harm`, which measures the same failure as a time.
+verdict may also have a `Harm`, which measures the same failure as a time. Suppose that 40 writes were lost, all
+within 2 s of the fault. The ceiling `50` is then compared with the 40, and the ceiling `3s` with the 2 s.
 """
 
 from __future__ import annotations
@@ -18,8 +19,11 @@ class Excess(Enum):
     """Why a ceiling does not cover a failure."""
 
     TOTAL_LOSS = auto()
+    """Most of the data is gone, which no duration covers."""
     NO_FIGURE = auto()
+    """The failure has no figure to compare."""
     WRONG_UNIT = auto()
+    """The ceiling cannot be read in the figure's unit."""
     ABOVE = auto()
 
 
@@ -77,5 +81,6 @@ def worst_figure(verdict: Verdict) -> float | None:
     if not verdict.measured.is_complete:
         return None
     worst = max(figure for figure in verdict.measured.rounds if figure is not None)
+    # If the figures kept the promise's own bound, they do not describe the failure, and a ceiling must not excuse it.
     failed_within_its_bound = verdict.verdict == FAIL and worst <= (verdict.bound or 0)
     return None if failed_within_its_bound else float(worst)

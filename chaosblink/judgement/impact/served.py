@@ -4,7 +4,8 @@ A round is one injection of a fault, which took effect at `t0` or `fault_at` (ns
 Three of them stand for users: the login prober (LOGIN_PATH), Locust, and the user's own locustfile
 (USER_LOCUSTFILE_PATH).
 
-The people are Locust's simulated users, who arrive at a rate, log in, and retry until they get in or give up.
+The people are Locust's simulated users, who arrive at a rate, log in, and retry until they get in or give up. Each has
+an `Arrival`, which lasts from when the person was `due` to come until the `end` of their last try.
 """
 
 from __future__ import annotations
@@ -59,19 +60,13 @@ def measure_service(recorded: Round) -> ServiceFigures:
     if (t0 := recorded.t0) is None:
         return ServiceFigures()
     clients = recorded.clients.values()
-    # Compare each client's service before the fault began with its service once things had calmed down.
-    injected_at = injection_start(recorded)
-    all_recovered_at = time_all_recovered(clients, max(t0, recorded.reverted_at or 0))
-    worse = dict.fromkeys(paths_still_relapsing(recorded), KEPT_FAILING)
-    for client in clients:
-        if fact := degradation_at_end(client, injected_at, all_recovered_at):
-            worse[client.path] = STAYED_SLOW if fact.what is What.STAYED_SLOW else KEPT_FAILING
+    worse = _clients_worse_at_end(recorded)
+    users = {}
+    for path in (LOGIN_PATH, LOCUST_PATH, USER_LOCUSTFILE_PATH):
+        if by_phase := service_by_phase(recorded, path):
+            users[path] = by_phase
     return ServiceFigures(
-        users={
-            path: by_phase
-            for path in (LOGIN_PATH, LOCUST_PATH, USER_LOCUSTFILE_PATH)
-            if (by_phase := service_by_phase(recorded, path))
-        },
+        users=users,
         locust=count_logins(recorded, LOCUST_PATH) if LOCUST_PATH in recorded.clients else None,
         worse=worse,
         aided=[each.path for each in clients if fate_if_down_at_undo(recorded, each) == BACK_ONLY_AFTER_UNDO],
@@ -81,6 +76,21 @@ def measure_service(recorded: Round) -> ServiceFigures:
         ],
         slowest_login_ms=_slowest_login_ms(recorded),
     )
+
+
+def _clients_worse_at_end(recorded: Round) -> dict[str, str]:
+    """Return STAYED_SLOW or KEPT_FAILING, by path, for each client that did not return to normal service.
+
+    We compare each client's service before the fault began with its service after all clients had recovered.
+    """
+    clients = recorded.clients.values()
+    injected_at = injection_start(recorded)
+    all_recovered_at = time_all_recovered(clients, max(recorded.fault_at, recorded.reverted_at or 0))
+    worse = dict.fromkeys(paths_still_relapsing(recorded), KEPT_FAILING)
+    for client in clients:
+        if fact := degradation_at_end(client, injected_at, all_recovered_at):
+            worse[client.path] = STAYED_SLOW if fact.what is What.STAYED_SLOW else KEPT_FAILING
+    return worse
 
 
 def _slowest_login_ms(recorded: Round) -> float | None:
@@ -95,7 +105,7 @@ def _hit_a_majority(recorded: Round) -> bool:
     servers = {read.instance for read in recorded.final_reads if read.store == recorded.store}
     removed = set()
     for injection in recorded.fault_events("bitten"):  # the events that prove that a fault took effect
-        if traits_in_event(injection).removes == "server":
+        if traits_in_event(injection).removes == "server":  # this kind of fault takes its victims out of service
             removed.update(injection.data["victims"])
     return len(servers & removed) > len(servers) / 2
 

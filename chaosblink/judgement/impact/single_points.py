@@ -1,8 +1,9 @@
 """Finds single points of failure: the servers without which users were not served.
 
-Some experiments take servers away (the victims), other ones in each round. Their verdict has one figure for each round
-that counts: how many clients got no service meanwhile. This module turns those into one result for each set of victims,
-across all experiments.
+Some experiments take servers away (the victims), different ones in each round. Their verdict has one figure for each
+round: how many clients got no service meanwhile. This module turns those into one result for each set of victims,
+across all experiments. If the round without `proxy-0` has the figure 2, and that without `db-1` has 0, the result is
+{("proxy-0",): NEEDED, ("db-1",): SPARE}.
 """
 
 from __future__ import annotations
@@ -42,15 +43,26 @@ def results_by_victims(
 
 def _states(verdict: Verdict, rounds: Sequence[Round] | None) -> Iterator[tuple[Victims, int]]:
     """Yield the victims of each round and what it showed about them. `rounds` is None if they were not stored."""
-    if_not_served = ACCEPTED if verdict.terms.accepted else NEEDED
-    if verdict.verdict == NOT_TIMED:  # our machine was too slow, which may be why the clients were not served
-        if_not_served = NOT_KNOWN
-    counted = (each for each in rounds or () if verdict.counts_round(each.number))
-    victims_by_round = [None] if rounds is None else [each.settings.get("victims") for each in counted]
-    # If the rounds and the verdict's figures differ in number, the surplus ones are NOT_KNOWN.
-    for victims, not_served in zip_longest(victims_by_round, verdict.measured.rounds):
+    victims_by_round: list[Sequence[str] | None]
+    if rounds is None:
+        victims_by_round = [None]  # stands for one round whose victims are unknown
+    else:
+        # A round that a retry has replaced has no figure in the verdict.
+        victims_by_round = [each.settings.get("victims") for each in rounds if verdict.counts_round(each.number)]
+    figures = verdict.measured.rounds
+    # If the rounds and the figures differ in number, the surplus ones are NOT_KNOWN.
+    for victims, clients_not_served in zip_longest(victims_by_round, figures):
         names = tuple(sorted(map(str, victims or ())))
-        if not victims or not_served is None:
-            yield names, NOT_KNOWN
-        else:
-            yield names, if_not_served if not_served else SPARE
+        yield names, _state(verdict, clients_not_served) if victims else NOT_KNOWN
+
+
+def _state(verdict: Verdict, clients_not_served: float | None) -> int:
+    """Return what one round's figure shows about its victims."""
+    if clients_not_served is None:
+        return NOT_KNOWN
+    if not clients_not_served:
+        return SPARE
+    if verdict.verdict == NOT_TIMED:  # our machine was too slow, which may be why the clients were not served
+        return NOT_KNOWN
+    user_accepts_it = verdict.terms.accepted
+    return ACCEPTED if user_accepts_it else NEEDED

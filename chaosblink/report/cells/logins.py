@@ -1,8 +1,15 @@
 """Words the cell "Time without logins" in the table of faults, from the figures in a `LoginImpact`.
 
-Two clients log in: our prober at a fixed interval (`probed`), and Locust as the `background` load. Their `promise` is
-an assertion about the experiment. It either limits the `time` without logins, or (NO_FAILED_LOGINS_CHECKER) lets only
-those logins fail that were in flight when the fault hit.
+A fault is injected in several rounds. Two clients log in meanwhile: our prober at a fixed interval (`probed`), and
+Locust's simulated people as the `background` load. `time` is the worst round's time without logins.
+
+A promise is an assertion about the experiment, and `logins.promise` is the worst verdict on one about logins. Its
+`checker` tells which of two kinds it is:
+
+1. It limits the time without logins to a `bound`.
+2. NO_FAILED_LOGINS_CHECKER: only those logins may fail that were in flight when the fault hit.
+
+A cell shows the time (`figure`) and its `limit`, how many logins failed (`measured`), and further sentences.
 """
 
 from __future__ import annotations
@@ -29,10 +36,10 @@ def logins_cell(logins: LoginImpact) -> Cell:
     details = []
     if time.checker == NO_FAILED_LOGINS_CHECKER and logins.probed.in_flight:
         details.append(f"{logins.probed.in_flight:,} of the failed logins began before the fault")
-    details += notes_on_older_rule(time)
+    details += notes_on_older_rule(time)  # for a run that an earlier release has judged without held requests
 
     remarks = [*_remarks_on_failures(logins), *limit.remarks]
-    remarks += [f"logins {how}" for how in logins.worse]  # in which ways they stayed worse after the fault
+    remarks += [f"logins {how}" for how in logins.worse]  # `stayed slow` or `kept failing`
     if logins.needed_undo:
         remarks.append(f"logins {BACK_ONLY_AFTER_UNDO}")
     remarks += _remarks_on_lockouts(logins)
@@ -68,9 +75,10 @@ def _login_numbers(logins: LoginImpact) -> CellNumbers:
         numbers |= {"locust_tried": load.tried, "locust_failed": load.failed}
     if time.ms is not None:
         numbers["down"] = time.ms
-    if logins.never_back is not None:
+    if logins.never_back is not None:  # the number of rounds that ended with logins still down
         numbers |= {"never_back": logins.never_back, "slowest": logins.slowest_ms}
     if logins.promise and time.checker != NO_FAILED_LOGINS_CHECKER:
+        # `judged_ms` is the time that was compared with the bound, which may be only a part of the outage.
         numbers |= {"worst": logins.promise.worst, "promised": time.bound, "judged": time.judged_ms}
     return numbers
 
@@ -79,18 +87,24 @@ def _remarks_on_failures(logins: LoginImpact) -> Iterator[str]:
     """Yield how many requests of each client failed or, after an outage, that none did."""
     clients = {"logins": logins.probed, "requests of the background load": logins.background}
     if shares := [f"{each.failed:,} of {each.tried:,} {what}" for what, each in clients.items() if each.failed]:
-        promise = logins.promise
-        all_were_in_flight = (
-            promise and promise.checker == NO_FAILED_LOGINS_CHECKER and promise.verdict == PASS and not promise.worst
-        )
-        yield f"{' and '.join(shares)} failed{' in flight, as the fault hit' if all_were_in_flight else ''}"
+        when = " in flight, as the fault hit" if _only_logins_in_flight_failed(logins) else ""
+        yield f"{' and '.join(shares)} failed{when}"
     elif logins.time.ms:
         yield "logins had to wait, but none failed"
 
 
+def _only_logins_in_flight_failed(logins: LoginImpact) -> bool:
+    """Return whether a promise of the second kind was kept, and counted no failure in any round."""
+    promise = logins.promise
+    if not promise or promise.checker != NO_FAILED_LOGINS_CHECKER:
+        return False
+    return promise.verdict == PASS and not promise.worst
+
+
 def _remarks_on_lockouts(logins: LoginImpact) -> Iterator[str]:
     """Yield how many of Locust's simulated people never managed to log in."""
-    during = " while logins were down" if logins.excused else ""
+    outage_explains_it = logins.excused
+    during = " while logins were down" if outage_explains_it else ""
     for count, when in ((logins.locked_out, during), (logins.locked_out_before, " before the fault")):
         if count:
             people = "1 person" if count == 1 else f"{count:,} people"

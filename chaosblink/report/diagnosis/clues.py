@@ -1,10 +1,17 @@
 """Picks lines from the servers' logs that may explain an outage, or a server that stayed out of service.
 
-The report quotes them if it knows no better cause. The best clue is the most severe new warning, which is one that no
-server also logs in normal service. Among equals, it is the one that "stood" longest as its server's latest warning,
-because a stuck server repeats one warning or falls silent.
+The report quotes them if it knows no better cause. Each public function chooses a span of time and calls
+`_quote_warnings`, which does this:
 
-A round is one injection of a fault, and victims are the servers that it hit. All times are ms after the fault.
+1. Keep only the *new* warnings, which are those that no server also logs in normal service.
+2. Take each server's most severe one. Among equals, take the one that *stood* longest as the server's latest warning,
+   because a stuck server repeats one warning or falls silent. If A is logged at 1 s and B at 2 s, and the span ends at
+   10 s, then A stood for 1 s and B for 8 s.
+3. Rank the servers' warnings, and quote the first few.
+
+A round is one injection of a fault, and victims are the servers that it hit. Times in ms count from the fault, so
+earlier lines have negative ones. `normal_again_ms` is when service was normal again. A warning's `pattern` is its text
+without numbers, so that repeats compare equal.
 """
 
 from __future__ import annotations
@@ -54,8 +61,10 @@ def describe_unexplained_time(figures: RoundFigures, stages: Sequence[OutageStag
         return []
     when = f"in the unexplained time of round {figures.recorded.number}"
     errors = Counter(error for ms, error in figures.evidence.errors if stage.start_ms <= ms <= stage.end_ms)
-    commonest = errors.most_common(1)
-    sentences = [f'The most frequent error {when} ({count:,} x) was "{error}".' for error, count in commonest]
+    sentences = []
+    if errors:
+        error, count = errors.most_common(1)[0]
+        sentences.append(f'The most frequent error {when} ({count:,} x) was "{error}".')
     quotes = _quote_warnings(figures.recorded, stage.start_ms, stage.end_ms, figures.evidence.normal_again_ms)
     return sentences + _list_warnings(quotes, when)
 
@@ -91,8 +100,9 @@ def _quotes_while_server_missing(recorded: Round) -> list[str]:
     """Quote the warnings from the end of the fault until every server was back, or else until the round's end."""
     fault_end_ms = _ms_after_fault(recorded, recorded.reverted_at or recorded.fault_at)
     round_end_ms = _ms_after_fault(recorded, recorded.events[-1].at)
-    end_ms = recorded.settings.get("redundant_ms") or round_end_ms
-    start_ms = fault_end_ms if fault_end_ms < end_ms else 0
+    all_back_ms = recorded.settings.get("redundant_ms")  # missing if a server never came back
+    end_ms = all_back_ms or round_end_ms
+    start_ms = fault_end_ms if fault_end_ms < end_ms else 0  # if that span would be empty, begin at the fault
     return _quote_warnings(recorded, start_ms, end_ms, victims_first=True)
 
 
@@ -123,7 +133,7 @@ def _quote_warnings(
     The most severe come first, then those of victims, then those that stood longest. With `victims_first`, the victims
     outrank severity. With `earlier_only_crashes`, nothing but a crash counts from before `start_ms`.
     """
-    clues: dict[str, _Clue] = {}  # by the warning's pattern, which is its text without numbers
+    clues: dict[str, _Clue] = {}  # by the warning's pattern
     for server, warnings in _new_warnings(recorded, normal_again_ms).items():
         candidates = [each for each in warnings if each.ms <= end_ms and each.severity >= min_severity]
         if earlier_only_crashes:
@@ -170,22 +180,25 @@ def _ms_as_latest_warning(warnings: list[LogWarning], end_ms: float) -> Counter[
 def _new_warnings(recorded: Round, normal_again_ms: float) -> dict[str, list[LogWarning]]:
     """Return each server's warnings, without those that any server also logs in normal service.
 
-    Normal service is the time before the fault of this round or an earlier one, and from `normal_again_ms` on. A crash
-    is dropped only if the same server had already logged it before this fault.
+    Normal service is the time before the fault of this round or an earlier one, and from `normal_again_ms` on.
     """
     by_server = {log.stem: list(read_warnings(log, recorded)) for log in server_logs(recorded)}
     all_warnings = [warning for warnings in by_server.values() for warning in warnings]
     usual = {warning.pattern for warning in all_warnings if not 0 <= warning.ms < normal_again_ms}
     if any(warning.pattern not in usual for warning in all_warnings):  # read earlier rounds only if they can matter
         usual.update(_patterns_before_earlier_faults(recorded))
-    new = {}
-    for server, warnings in by_server.items():
-        before_fault = {warning.pattern for warning in warnings if warning.ms < 0}
-        new[server] = [
-            warning
-            for warning in warnings
-            if warning.pattern not in (before_fault if warning.severity >= CRASH_SEVERITY else usual)
-        ]
+    return {server: _without_usual(warnings, usual) for server, warnings in by_server.items()}
+
+
+def _without_usual(warnings: list[LogWarning], usual_patterns: set[str]) -> list[LogWarning]:
+    """Return one server's new warnings. A crash is new unless this server had logged it before the fault."""
+    own_patterns_before_fault = {warning.pattern for warning in warnings if warning.ms < 0}
+    new = []
+    for warning in warnings:
+        is_crash = warning.severity >= CRASH_SEVERITY
+        known_patterns = own_patterns_before_fault if is_crash else usual_patterns
+        if warning.pattern not in known_patterns:
+            new.append(warning)
     return new
 
 

@@ -59,17 +59,17 @@ class FaultRow:
     stages: list[str] = field(default_factory=list)
     """At which stages of the failover the rounds hit."""
     caveat: str = ""
-    """Says so if the leader only restarted, in place of a failover. For a user's maintenance, it says what changed."""
+    """A note that the leader only restarted and did not fail over, or on what the user's maintenance changed."""
     two_leaders: str = ""
     """The longest time with two leaders at once, as a sentence."""
     claimed: str = ""
-    """The same for an old leader that only said that it leads."""
+    """The longest time in which the old leader only claimed to lead, as a sentence."""
     service: served.FiguresByClient = field(default_factory=dict)
     """Logins before, during and after the fault."""
     explanation: str = ""
     """Where the seconds of the worst round went; the names of settings are in backticks."""
     spent: list[OutageStage] = field(default_factory=list)
-    """The same as records, one for each stage of the outage."""
+    """The `explanation` as records, one for each stage of the outage."""
     evidence: str = ""
     """What the worst round recorded about the cause, if a promise was not kept."""
     likely_settings: list[str] = field(default_factory=list)
@@ -92,7 +92,11 @@ def build_fault_row(
     promise_verdicts: list[Verdict],
     impact: Impact[RoundFigures],
 ) -> FaultRow:
-    """Word an experiment's impact. `promise_verdicts` are those of the `run_verdicts` that are on its promises."""
+    """Word an experiment's impact. That is what its fault did to writes, logins and data, over all rounds.
+
+    `run_verdicts` are all verdicts of the run. `promise_verdicts` are only those on this experiment's promises.
+    """
+    # This experiment's verdicts, including those of the user's own tests. The counts leave the tests out.
     with_tests = [verdict for verdict in run_verdicts if verdict.experiment == experiment.name]
     results = [verdict.verdict for verdict in with_tests if verdict.component != OWN_TESTS_LABEL]
     data_promises = [verdict.promise for verdict in promise_verdicts if get_checker(verdict.checker).is_about_loss]
@@ -100,7 +104,7 @@ def build_fault_row(
     settings = run.facts.get("settings")  # those of the servers, by component
 
     rounds = [figures for figures in experiment.rounds if figures.recorded.t0 is not None]  # the fault took effect
-    downtime = impact.to_explain
+    downtime = impact.to_explain  # the outage that the row explains; its `worst` is the round with the longest time
     explanation, outage_stages = explain_outage(downtime)
     log_quotes = clues.describe_unexplained_time(downtime.worst.round, outage_stages) if downtime.worst else []
     maintenance_summary = next((figures.maintenance.summary for figures in rounds if figures.maintenance), "")

@@ -3,6 +3,13 @@
 A run has experiments, and each has rounds; a round is one injection of a fault. Its recordings (every operation and
 event) are large and are read from disk on demand. Only the figures and the round's outline, which is its settings and
 faults, stay in memory. The `journal` is the Chaos Toolkit's record of the round.
+
+Judging a run, which computes its verdicts, reads the same recordings. To read them only once:
+
+1. The caller wraps the run with `with_cached_figures`, and judges it. Each round is measured while it is in memory.
+2. The caller passes the same run to `measure_run`, which reads only the rounds that were not measured in step 1.
+
+Step 1 is optional. Either way, `round_figures` does the measuring.
 """
 
 from __future__ import annotations
@@ -23,19 +30,23 @@ from chaosblink.report.wording import component_class, experiment_title
 
 @dataclass(frozen=True)
 class RoundFigures(MeasuredRound):
-    """A round's figures, and what the page tells about their causes."""
+    """A round's figures, and what the report tells about their causes.
+
+    The base class has the figures, such as outages and lost writes, and also `recorded` (the round) and `journal`.
+    """
 
     triggers: list[Trigger] = field(default_factory=list)
     """The stages of the failover at which the experiment ended its fault or added another."""
     failover: Failover = field(default_factory=Failover)
     """The moments of the failover."""
     evidence: Evidence = field(default_factory=Evidence)
+    """What the diagnosis needs from the recordings, such as the clients' errors."""
     maintenance: MaintenanceView | None = None
     """What the user's own command did, if it ran in place of a fault."""
 
     @property
     def name(self) -> str:
-        """Return `round 04 (repeats 2)`, from the folder's name, without a break before the number."""
+        """The round's name, with a no-break space: `round 04`, or `round 04 (repeats 2)` for a retry of round 2."""
         repeats = f" (repeats {self.recorded.repeats})" if self.recorded.repeats else ""
         return self.recorded.folder.name.replace("round-", "round\u00a0") + repeats
 
@@ -47,7 +58,7 @@ class RoundFigures(MeasuredRound):
 
 @dataclass(frozen=True, slots=True)
 class ExperimentFigures:
-    """An experiment's rounds in order; `experiment_title` and `description` are those of its Chaos Toolkit file."""
+    """An experiment's rounds in order; `title` and `description` are those of its Chaos Toolkit file."""
 
     name: str
     title: str
@@ -114,8 +125,9 @@ def _without_recordings(measured: RoundFigures) -> RoundFigures:
 
 def round_figures(recorded: Round) -> RoundFigures:
     """Return the figures of a round, as far as its files allow."""
-    recorded, journal, missing = readable_parts(recorded)
-    measured = measure_round(recorded, journal, missing, component_class(recorded.led_component).kinds_of_writes)
+    recorded, journal, unusable_files = readable_parts(recorded)
+    product = component_class(recorded.led_component)  # under fault; for a pooler, that is the store behind it
+    measured = measure_round(recorded, journal, unusable_files, product.kinds_of_writes)
     failover = failover_of(recorded, measured.recovery)
     return RoundFigures(
         **vars(measured),
