@@ -44,22 +44,20 @@ async def run(spec: Spec) -> None:
     silence_tls_aborts(asyncio.get_running_loop())
     recorder = Recorder(File(spec.folder), [path.path for path in spec.paths])
     probers = _make_probers(spec, recorder)
+    note_new_addresses = partial(update_instances, spec.instances)  # a restarted server may have another address
     background_tasks = [
         asyncio.create_task(watch_for_stop(stopping)),  # sets `stopping` at a signal, or when the parent is gone
         asyncio.create_task(record_own_stalls(recorder)),
         asyncio.create_task(_print_status(recorder)),
-        asyncio.create_task(
-            follow_address_book(spec.book, partial(update_instances, spec.instances))
-        ),  # servers' new addresses
+        asyncio.create_task(follow_address_book(spec.book, note_new_addresses)),
     ]
     first_start_ns = time.monotonic_ns() + _HEAD_START_NS
     starts_apart_ns = _STARTS_SPREAD_NS // max(1, len(probers))
     async with asyncio.TaskGroup() as group:
         for number, prober in enumerate(probers):
             group.create_task(prober.run(first_start_ns + number * starts_apart_ns, stopping))
-        flushing = group.create_task(
-            _flush_regularly(recorder)
-        )  # its error ends the process, so that the parent notices
+        # This task is in the group, so that an error in writing ends the process and the parent notices.
+        flushing = group.create_task(_flush_regularly(recorder))
         await stopping.wait()  # even with no path to run, because the parent takes an early exit for a crash
         flushing.cancel()
     for task in background_tasks:

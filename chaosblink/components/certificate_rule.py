@@ -95,22 +95,31 @@ def _check_expiry(servers: Servers, reader: Reader[ServerCertificate | None]) ->
     """Yield a finding for each certificate of a server or of its CA that has expired, or soon will."""
     if servers.is_endpoint:  # a managed service, whose provider renews the certificates
         raise NotApplicable
-    # A server may have failed to tell its role just because its certificate has expired, so we ask that one too.
-    asked = [server for server, answer in servers.answers.items() if answer.role or "certificate" in answer.trouble]
-    # `each` calls the reader for each server, and notes its errors in `gaps`, which this copy shares. With the
-    # `answers`, it would skip a server that has told no role.
-    without_roles = replace(servers, answers={})
-    certificates = {name: pair for name, pair in without_roles.each(reader, asked).items() if pair}
-    all_were_read = not servers.gaps
+    certificates = _read_certificates(servers, reader)
+    all_were_read = not servers.gaps  # the errors of the servers that could not be read
     if not certificates and all_were_read:  # no server uses TLS
         raise NotApplicable
     for name, (leaf, issuer) in certificates.items():
-        # A short life is deliberate only if the other servers have it too.
+        # We warn in the last tenth of a certificate's life. A short life is deliberate only if the other servers with
+        # this issuer have it too, so we take the longest among them.
         usual_life = max(_lifetime(pair.leaf) for pair in certificates.values() if pair.leaf.issuer == leaf.issuer)
         yield from _expiry_findings(f"the certificate of {name}", leaf, usual_life)
         if issuer:
             fix = "let every client and server trust a new CA beside the old one, and only then renew the certificates"
             yield from _expiry_findings("the CA's certificate", issuer, _lifetime(issuer), fix)
+
+
+def _read_certificates(servers: Servers, reader: Reader[ServerCertificate | None]) -> dict[str, ServerCertificate]:
+    """Return the certificate of each server that uses TLS, by its name. Errors are added to `servers.gaps`.
+
+    `servers.answers` has each server's reply to an earlier query for its role. That query may have failed just because
+    the certificate has expired, so such a server is read too.
+    """
+    asked = [server for server, answer in servers.answers.items() if answer.role or "certificate" in answer.trouble]
+    # `each` calls the reader for each server, but skips one whose answer has no role. So we use a copy without the
+    # answers, which shares the list `gaps`.
+    without_answers = replace(servers, answers={})
+    return {name: certificate for name, certificate in without_answers.each(reader, asked).items() if certificate}
 
 
 def _lifetime(certificate: x509.Certificate) -> timedelta:

@@ -4,6 +4,17 @@ The method has only the steps that inject the fault. We add the steady state bef
 that hold the fault for a while, undo it, and wait until the component is *redundant*, so that it can lose a server
 again. All timeouts follow from the platform's bounds in seconds: `back_within` is the accepted outage, and
 `redundant_within` the accepted time until redundancy.
+
+The main functions are `steady_state` and `steps`. Which steps follow the fault depends on how it `ends`:
+
+- BY_ITSELF: we do not undo it. A supervisor restarts the killed server, for example.
+- AFTER_STEPS: we undo it right after the method's own steps.
+- AFTER_A_WHILE: we undo it after a fixed pause.
+- AFTER_RESTART: we undo it when the killed servers run again.
+- AFTER_FAILOVER: we undo it when another server leads and the clients are served.
+- AFTER_SERVICE: we undo it after the fixed pause, when the clients are served.
+
+A *staged* method acts at a stage of the failover: it kills a second server during the promotion, for example.
 """
 
 from __future__ import annotations
@@ -54,7 +65,7 @@ class AppliedMethod:
 
     def __init__(self, content: Content, platform_settings: FileSettings) -> None:
         self._content = content
-        our_extension = chaosblink_extension(content)
+        our_extension = chaosblink_extension(content)  # our own keys in the experiment, under `extensions`
         self._component = str(next(iter(content.get("tags", ())), ""))
         if self._component not in components.SERVER_CLASSES:
             raise PlatformError(
@@ -62,10 +73,12 @@ class AppliedMethod:
             )
         self._server_class = components.SERVER_CLASSES[self._component]
         self.method = method_of(content)
+        # `leading` is the product's word for its leader, such as `primary`. It is empty if the product has none.
         self._role = str(our_extension.get("role") or self._server_class.leading or "any")
         self._hits_leader = self._role == self._server_class.leading
         self.name: str = substitute(self.method.name, self._name_placeholders(), None)
         self.event: str = substitute(self.method.event, self._name_placeholders(), None)
+        # The platform's settings for this experiment, overridden by those that the experiment states itself.
         self.settings: Settings = replace(
             platform_settings.settings(self._component, self.name), **convert_settings(our_extension, "")
         )
@@ -78,7 +91,7 @@ class AppliedMethod:
         may_restart = "staged" not in self.method.tags or "local" in self._content["tags"]
         if self.method.kills and self.settings.restarts_at_once and may_restart:
             return BY_ITSELF
-        if self.method.ends == AFTER_FAILOVER and not self._hits_leader:
+        if self.method.ends == AFTER_FAILOVER and not self._hits_leader:  # no failover will come
             return AFTER_A_WHILE
         if self.method.ends == AFTER_SERVICE and self._hits_leader:
             return AFTER_FAILOVER
@@ -86,13 +99,17 @@ class AppliedMethod:
 
     @property
     def tags(self) -> list[str]:
-        """The tags by which promises find it."""
-        of_role = self.method.leader_tags if self._hits_leader else self.method.other_tags
-        if self._server_class.all_write and "default" in self.method.leader_tags:  # any server stands for the leader
-            of_role = ["default", *of_role]
-        ending = HEALS_TAG if self.ends == BY_ITSELF and HELD_TAG not in self.method.tags else HELD_TAG
-        served = [UNTIL_SERVED_TAG] if self.ends in (AFTER_FAILOVER, AFTER_SERVICE) else []
-        return list(dict.fromkeys([self._component, *self.method.tags, *of_role, ending, *served]))
+        """The experiment's tags. A promise (an assertion) names tags to select the experiments to which it applies."""
+        role_tags = self.method.leader_tags if self._hits_leader else self.method.other_tags
+        # Some methods make a `default` experiment only of their fault on the leader. If all servers take writes, there
+        # is no leader, and any server stands for it.
+        if self._server_class.all_write and "default" in self.method.leader_tags:
+            role_tags = ["default", *role_tags]
+        heals_itself = self.ends == BY_ITSELF and HELD_TAG not in self.method.tags
+        ending_tags = [HEALS_TAG if heals_itself else HELD_TAG]
+        if self.ends in (AFTER_FAILOVER, AFTER_SERVICE):
+            ending_tags.append(UNTIL_SERVED_TAG)
+        return list(dict.fromkeys([self._component, *self.method.tags, *role_tags, *ending_tags]))
 
     @property
     def longest_round_s(self) -> int:
@@ -101,7 +118,7 @@ class AppliedMethod:
 
     @property
     def _healthy_word(self) -> str:
-        """The word for a healthy component in the names of steps. An endpoint shows no redundancy."""
+        """The word for a healthy component in the names of steps. A managed service hides its redundancy."""
         return "in service" if MANAGED_SERVICE_TAG in self.method.tags else "redundant"
 
     @property
@@ -144,9 +161,10 @@ class AppliedMethod:
         settings = self.settings
         # If the experiment has a setting for the replica set, the toolkit fills that in later, as in `@2`.
         in_set = "@${set}" if "set" in self._content.get("configuration", {}) else ""
+        follower_role = self._server_class.working[-1]  # the last role of a healthy server, such as `standby`
         return self._name_placeholders() | {
             "victim": settings.victim or f"{self._component}/{self._role}{in_set}",
-            "follower": f"{self._component}/{self._server_class.working[-1]}{in_set}",
+            "follower": f"{self._component}/{follower_role}{in_set}",
             "ttl": self._ttl_s,
             "stays_down": self.ends != BY_ITSELF,
             "back_within": settings.back_within,
@@ -159,29 +177,15 @@ class AppliedMethod:
         verb = "is" if len(self._must_be_redundant) == 1 else "are"
         title = f"{', '.join(self._must_be_redundant)} {verb} {self._healthy_word}, logins succeed"
         probes = [_probe(title, "steady", components=self._must_be_redundant)]
-        for each in self.settings.cluster_probes if "kubernetes" in self._content["tags"] else ():
-            probes.append(_step("probe", each["name"], each["module"], each["func"], each.get("arguments", {})))
+        if "kubernetes" in self._content["tags"]:
+            for each in self.settings.cluster_probes:
+                probes.append(_step("probe", each["name"], each["module"], each["func"], each.get("arguments", {})))
         return {"title": title, "probes": [probe | {"tolerance": True} for probe in probes]}
 
     def steps(self) -> Iterator[Content]:
         """Yield the steps that inject the fault, hold it, end it, and wait for redundancy."""
-        steps = deepcopy(self.method.steps)
-        is_shared_method = "method" in chaosblink_extension(self._content)
-        if is_shared_method:
-            steps = substitute([_expanded_step(step) for step in steps], self._step_placeholders(), None)
-        if self.ends in (AFTER_A_WHILE, AFTER_SERVICE) or (self.ends == AFTER_FAILOVER and self.settings.hold_for):
-            steps[-1]["pauses"] = {"after": self.settings.hold_for or DEFAULT_HOLD_S}
-        yield from steps
-        if self.ends == AFTER_RESTART:
-            yield _probe("every killed server has been restarted", "runs_again")
-        if self.ends == AFTER_FAILOVER:
-            arguments = {"component": self._component, "within": self.settings.back_within}
-            failover = _probe("another server leads, or no failover comes", "fails_over", **arguments)
-            if "leader-returns" in self.tags:
-                failover["pauses"] = {"after": BOTH_LEAD_S}
-            yield failover
-        if self.ends in (AFTER_FAILOVER, AFTER_SERVICE):
-            yield _probe("the clients are served, or the bound has passed", "clients_are_served")
+        yield from self._steps_that_inject()
+        yield from self._steps_that_hold()
         if self.ends != BY_ITSELF:
             yield _step("action", "end the fault", "chaosblink.actions", "revert", {})
         for name in self._must_be_redundant:
@@ -191,6 +195,29 @@ class AppliedMethod:
                 component=name,
                 within=self._redundancy_wait_s,
             )
+
+    def _steps_that_inject(self) -> list[Content]:
+        """Return the method's own steps, with a pause after the last one if the fault must last for a fixed time."""
+        steps = deepcopy(self.method.steps)
+        is_shared_method = "method" in chaosblink_extension(self._content)  # a template from experiments/methods/
+        if is_shared_method:
+            steps = substitute([_expanded_step(step) for step in steps], self._step_placeholders(), None)
+        if self.ends in (AFTER_A_WHILE, AFTER_SERVICE) or (self.ends == AFTER_FAILOVER and self.settings.hold_for):
+            steps[-1]["pauses"] = {"after": self.settings.hold_for or DEFAULT_HOLD_S}
+        return steps
+
+    def _steps_that_hold(self) -> Iterator[Content]:
+        """Yield the probes that wait, with the fault in place, until it is time to undo it."""
+        if self.ends == AFTER_RESTART:
+            yield _probe("every killed server has been restarted", "runs_again")
+        if self.ends == AFTER_FAILOVER:
+            arguments = {"component": self._component, "within": self.settings.back_within}
+            failover = _probe("another server leads, or no failover comes", "fails_over", **arguments)
+            if "leader-returns" in self.tags:  # the old leader is frozen or cut off, and may still think that it leads
+                failover["pauses"] = {"after": BOTH_LEAD_S}
+            yield failover
+        if self.ends in (AFTER_FAILOVER, AFTER_SERVICE):
+            yield _probe("the clients are served, or the bound has passed", "clients_are_served")
 
 
 def _expanded_step(step: Content) -> Content:

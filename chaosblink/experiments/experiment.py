@@ -1,7 +1,10 @@
 """Defines `Experiment`: the content of a Chaos Toolkit file, and what a run must know about it beforehand.
 
-`experiment_file` reads it from a file, and others generate it for the user's platform file. A *component* is a kind of
-server, such as a database or its pooler. Our own settings come from the file's `extensions`.
+The module `experiment_file` reads one from a file. Others are generated for a *platform file*, which is the YAML that
+describes the user's own servers. Our own settings come from the experiment's `extensions`.
+
+A run executes an experiment several times, and each time is a *round*. A *component* is a kind of server, such as a
+database or its pooler. *Our control* is a Chaos Toolkit control that keeps experiments off an unready platform.
 """
 
 from __future__ import annotations
@@ -42,13 +45,13 @@ class Experiment:
     faults: frozenset[str] = frozenset()
     """The action `pod_delete` injects `pod-delete`, `kill_mid_batch` injects `kill`, and `lag_then_kill` both."""
     set_number: int = 0
-    """The replica set (`@2` in a selector) that the first action hits; 0 if the plan chooses it."""
+    """The replica set that the first action hits: 2 for the victim `redis/master@2`. With 0, the run chooses one."""
     round_s: int = 0
     """The usual duration of a round, 0 if its `extensions` do not say."""
     rounds: int = DEFAULT_ROUNDS
     """How many rounds a run has by default."""
     also_used: tuple[str, ...] = ()
-    """Further client paths, besides those of the stores and of the component under fault."""
+    """Further measuring clients to run, besides those of the stores and of the component under fault."""
     why_broken: str = ""
     """Why the file cannot be used; empty if it can. A broken experiment has only its name and its file."""
     storm_s: int = 0
@@ -72,7 +75,7 @@ class Experiment:
     only_if_named: bool = False
     """Whether `--all` leaves it out."""
     platform_file_lacks: str = ""
-    """What the platform file lacks for it; the resolver notes this."""
+    """What the user's platform file lacks for this experiment; empty if it lacks nothing."""
 
     @property
     def has_file(self) -> bool:
@@ -97,7 +100,7 @@ class Experiment:
     @property
     def sees_recovery(self) -> bool:
         """Whether the platform shows when it can take the next fault. A managed service does not."""
-        return FAILOVER not in self.faults
+        return FAILOVER not in self.faults  # that fault is the forced failover of a managed service
 
     @property
     def command_line_name(self) -> str:
@@ -109,7 +112,8 @@ class Experiment:
 
     def write(self, file: Path) -> Path:
         """Write it for one run of the Chaos Toolkit, with this product's control and rollbacks that always run."""
-        # If this process has dropped variables of the user's shell, the experiment's commands must get them back.
+        # This process may have dropped variables of the user's shell, and keeps their values in "carrier" variables.
+        # The experiment's commands must get them back.
         content = with_shell_variables_restored(self.content) if carrier_variables() else dict(self.content)
         if OUR_CONTROL not in [control.get("provider") for control in content.get("controls", ())]:
             ours = {"name": "keep off a platform that is not ready", "provider": OUR_CONTROL}
@@ -118,7 +122,7 @@ class Experiment:
                 **content,
                 "controls": [ours, *content.get("controls", ())],
             }
-        # Ours comes first, because it gives the others their secrets.
+        # Our control comes first, because it gives the other controls their secrets.
         content["controls"] = sorted(content["controls"], key=lambda control: control.get("provider") != OUR_CONTROL)
         if "rollbacks" in content:
             content["runtime"] = {**content.get("runtime", {}), "rollbacks": {"strategy": "always"}}

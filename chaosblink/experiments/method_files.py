@@ -18,9 +18,8 @@ from chaosblink.system.locations import EXPERIMENTS_FOLDER
 from chaosblink.system.schemas import did_you_mean
 
 Content = dict[str, Any]
-
-
 """An experiment, or a part of one, as the Chaos Toolkit reads it."""
+
 BY_ITSELF = "by-itself"
 AFTER_STEPS = "after-its-steps"
 AFTER_A_WHILE = "after-a-while"
@@ -51,7 +50,7 @@ class Method:
     """What happens, in words for the report."""
     description: str = ""
     hits: list[str] = field(default_factory=list)
-    """`leader`, `follower`, or `server` of a component without a leader: every platform has these experiments."""
+    """Its victims: `leader`, `follower`, or `server` for a component without a leader. Each makes one experiment."""
     only_for: list[str] = field(default_factory=list)
     """The components to which it is limited; empty for all."""
     not_for: list[str] = field(default_factory=list)
@@ -72,10 +71,8 @@ class Method:
         server_class = components.SERVER_CLASSES[component]
         if not server_class.leading:
             return ["any" for each in self.hits if each == "server"]
-        roles = {
-            "leader": server_class.leading,
-            "follower": server_class.working[-1],
-        }  # the product's own words for them
+        # The product's own words, such as `primary` and `standby`. `working` lists the roles of healthy servers.
+        roles = {"leader": server_class.leading, "follower": server_class.working[-1]}
         return [roles[each] for each in self.hits if each in roles]
 
 
@@ -89,7 +86,12 @@ def shared_methods() -> dict[str, Method]:
 
 
 def method_of(content: Content) -> Method:
-    """Return the method that an experiment names, or its own steps; PlatformError if it is not clear which."""
+    """Return the method that an experiment names, or its own steps; PlatformError if it is not clear which.
+
+    Two keys are called `method`. At the experiment's top level, it is the Chaos Toolkit's list of steps. In our
+    extension (our own keys under `extensions`), it names a shared method. An experiment with its own steps has `ends`
+    there instead.
+    """
     our_extension = chaosblink_extension(content)
     steps = content.get("method") or []
     if "method" not in our_extension:

@@ -42,31 +42,46 @@ def check_used(
     used = _UsedNames.collect(
         [each if isinstance(each, dict) else _content(each, platform_settings) for each in experiments]
     )
-    name_by_source = {}  # a source is where the user gave a value, in the words of our messages
+    # The settings that the user has given, by their source in the words of our messages: {"--var hold": "hold"}.
+    name_by_source = {}
     for pair in var_options:
-        name = re.split("[:=]", pair)[0].strip()
+        name = re.split("[:=]", pair)[0].strip()  # NAME=VALUE or NAME:TYPE=VALUE
         name_by_source[f"--var {name}"] = name
     for source, name in name_by_source.items():
         _check_spelling(source, name, used)
 
     for file in map(Path, var_files):
-        if file.suffix.lower() in STRUCTURED_SUFFIXES:
+        if file.suffix.lower() in STRUCTURED_SUFFIXES:  # YAML or JSON
             blocks = read_var_file(file, {})
             name_by_source |= {f"{file}: {name}": str(name) for name in blocks["configuration"]}
             unread = [group for group in blocks.get("secrets", {}) if str(group) not in used.values]
         else:
-            used_by_other_lines = set(re.findall(REFERENCE, text_files.read_text(file)))
-            effective = used.effective_in_env_file() | used_by_other_lines
-            unread = [name for name, _ in read_env_file(file) if name not in effective]
+            unread = _unread_names_in_env_file(file, used)
         if unread:
             warn(f"{file}: {', '.join(map(str, unread))} may have no effect: no experiment reads that name")
 
+    _check_settings_are_read(name_by_source, used, warn)
+
+
+def _unread_names_in_env_file(file: Path, used: _UsedNames) -> list[str]:
+    """Return the variables of a .env file that neither an experiment nor another line of the file reads."""
+    used_by_other_lines = set(re.findall(REFERENCE, text_files.read_text(file)))
+    effective = used.effective_in_env_file() | used_by_other_lines
+    return [name for name, _ in read_env_file(file) if name not in effective]
+
+
+def _check_settings_are_read(name_by_source: dict[str, str], used: _UsedNames, warn: Callable[[str], None]) -> None:
+    """Warn of each given setting that no experiment reads; FileError if the user has mistaken a variable for it.
+
+    If an experiment fills its setting `host` from the variable DB_HOST, then `--var DB_HOST=x` is that mistake, unless
+    the user also gives `host`.
+    """
+    given_names = set(name_by_source.values())
     for source, name in name_by_source.items():
         if name in used.referenced:
             continue
-        # The user may have named an environment variable, and not the setting that the experiment fills from it.
-        setting = used.setting_by_variable.get(name, name)
-        if setting not in name_by_source.values():
+        setting = used.setting_by_variable.get(name)
+        if setting is not None and setting not in given_names:
             raise FileError(f"{source} names a variable of the environment; the setting that reads it is {setting}")
         warn(f"{source} may have no effect: no experiment uses ${{{name}}}")
 
@@ -97,7 +112,7 @@ class _UsedNames:
     setting_by_variable: dict[str, str] = field(default_factory=dict)
     """The variables of the environment, and the setting or secret that reads each."""
     plain_settings: set[str] = field(default_factory=set)
-    """The settings that a line of a .env file replaces."""
+    """The settings whose value is neither a list nor a mapping. A .env file's line of the same name replaces it."""
     in_commands: set[str] = field(default_factory=set)
     """Each `$name` in a step that runs a command, whose shell may expand it."""
 
@@ -106,9 +121,10 @@ class _UsedNames:
         names = cls()
         for content in contents:
             settings = content.get("configuration")
-            for name, value in settings.items() if isinstance(settings, dict) else ():
-                if not isinstance(value, dict | list):
-                    names.plain_settings.add(str(name))
+            if isinstance(settings, dict):
+                names.plain_settings.update(
+                    str(name) for name, value in settings.items() if not isinstance(value, dict | list)
+                )
             names._add("", {key: value for key, value in content.items() if key not in ("title", "description")})
         return names
 

@@ -65,7 +65,7 @@ class ObserverSpec:
     agents: AgentCpu | None = None
     """Set if the processes are on other machines."""
     run: int = 0
-    """Pid of the run, from which its processes descend."""
+    """The pid of the run's main process, from which all our processes descend; 0 if it is not stated."""
     patience_ms: float = 500.0
     """An instance that has not answered by then is recorded as role "" (no answer)."""
     services: Services = field(default_factory=dict)

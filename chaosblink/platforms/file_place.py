@@ -3,8 +3,8 @@
 A platform file is the YAML in which the user describes their servers. Only the code for its kind of servers is
 imported, because the client of a cluster is slow to load.
 
-The environment variable DESCRIPTION names a file. In a cluster, that is the platform file itself. Elsewhere it is the
-summary that the run's first process has written.
+The environment variable PLATFORM_FILE_VARIABLE names a file. In a cluster, that is the platform file itself. Elsewhere
+it is the summary that the run's first process has written.
 """
 
 from __future__ import annotations

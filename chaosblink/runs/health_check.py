@@ -2,6 +2,10 @@
 
 A round is one injection of a fault, and `folder` holds its recordings. Most of this applies only to a user's own
 servers, which a platform file describes (`FileTarget`): no fault may hit a store there that is already degraded.
+
+A component is *redundant* when all its servers are in service, so that it could lose one. The timeline is the round's
+file of events. As in Jepsen, a *final read* lists the writes that one server holds at the end, and has its role.
+The two `..._facts` functions return what the run adds to the round's round.json.
 """
 
 from __future__ import annotations
@@ -46,6 +50,7 @@ def checking_health(target: Target, folder: Path, weakened: bool, progress: Prog
     ignored_errors = (OSError, ValueError, PlatformError)
     reporter = _LongWaitReporter(target, folder, progress)
     reporting = repeating_in_background(reporter.poll, 1.0, *ignored_errors)  # once a second
+    # The platform file may name a command that must run in each container that starts, such as a restarted one.
     with reporting, after_start.running_for_new_containers(target, folder / TIMELINE):
         yield
 
@@ -72,7 +77,7 @@ def not_back_facts(target: Target, folder: Path) -> RoundFacts:
     faults = [event.data for event in read_events(folder / TIMELINE) if event.kind == "fault"]
     took_effect = [fault for fault in faults if fault.get("event") == "bitten"]
     victims = {name for fault in took_effect for name in fault["victims"]}
-    working_roles = {
+    working_roles = {  # for each victim, the roles that count as in service
         each.name: components.SERVER_CLASSES[each.component].working
         for each in target.instances()
         if each.name in victims
@@ -128,7 +133,7 @@ class _LongWaitReporter:
     def poll(self) -> None:
         """Read the new events, and print a line if one is due."""
         for event in self._timeline.new_lines():
-            if event["kind"] == "mark" and "probe" in event["data"]:  # it is empty when the probe ends
+            if event["kind"] == "mark" and "probe" in event["data"]:  # a probe begins, or ends if the text is empty
                 self._awaited_probe = event["data"]["probe"]
                 self._next_report_at = time.monotonic() + FIRST_REPORT_S
                 self._failed_check = {}

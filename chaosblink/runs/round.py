@@ -2,6 +2,10 @@
 
 Around the rounds, it starts the background clients that span them all, and at the end removes the clients' test data.
 A round that ends before its fault, for a reason outside the platform, is a *false start* and may be started again.
+
+The `Target` is the platform under test. The recorders are our child processes that write a round's files, such as the
+clients. The run releases a round's fault by creating GO_FILE in the round's folder, so an error can be a false start
+only while that file does not exist.
 """
 
 from __future__ import annotations
@@ -40,11 +44,17 @@ def run_rounds(
 ) -> None:
     """Run an experiment's rounds under load, and record each one. `weakened` skips the check of the steady state.
 
-    `run` is the run's folder, and `rates` default to its own. `login_handover` spans the gap between experiments.
+    `run` is the run's folder. `rates` say how often the clients send, and default to the run's own. `login_handover`
+    keeps logins going in the gap between two experiments.
 
-    Raise FailedBaseline or Timeout if the platform is not ready, or FalseStart if the machine may be the cause.
-    Raise PlatformError if no fault was injected. Other errors after a fault are recorded for the checkers.
-    A dead recorder or a full disk raises FalseStart before a fault, and RecordingDamaged after it.
+    It raises:
+
+    - FailedBaseline or Timeout if the platform is not ready;
+    - FalseStart if our machine may be why it is not ready, or if a recorder dies or our disk fills up before a fault;
+    - RecordingDamaged if a recorder dies or our disk fills up after a fault;
+    - PlatformError if no fault was injected.
+
+    Any other error after a fault is only recorded, and the checkers judge it.
     """
     if experiment.why_broken:
         raise PlatformError(experiment.why_broken)
@@ -57,7 +67,8 @@ def run_rounds(
     first = planned[0]
     folders = [run / each.folder for each in planned]
     with scratch.cleaning_up_afterwards(target, background, progress) as specs_to_clean_up, ExitStack() as running:
-        # These two run after the background clients have ended and added their lines to the rounds' files.
+        # On exit, write each round's events.log, and then remove the secrets from its files. Callbacks run in reverse,
+        # so the background clients have by then ended and added their lines to those files.
         running.callback(evidence.redact_and_seal, folders)
         running.callback(evidence.write_event_logs, folders)
         _start_background_clients(background, running, run, first)
@@ -73,9 +84,11 @@ def run_rounds(
                     false_start.raising_if_cpu_saturated(folder / GO_FILE),
                 ):
                     context = RoundContext(target, run, experiment, current, background, progress)
-                    scratch_ledger.add_notes(target, context.clients.spec)
-                    specs_to_clean_up.append(context.clients.spec)
-                    RoundAttempt(context).run(weakened)
+                    # Note where the clients will write, both on disk and for the clean-up at the end.
+                    client_settings = context.clients.spec
+                    scratch_ledger.add_notes(target, client_settings)
+                    specs_to_clean_up.append(client_settings)
+                    RoundAttempt(context).run(weakened)  # the round itself
         background.wait_until_still_normal()
 
 
@@ -96,11 +109,11 @@ def _false_start_if_recording_fails(watchdog: RecorderWatchdog, run: Path, curre
     try:
         yield
     except Exception as error:  # a full disk causes errors of any type
-        fault_was_released = (run / current.folder / GO_FILE).exists()  # we create it to let the fault begin
+        fault_was_released = (run / current.folder / GO_FILE).exists()
         if fault_was_released or not (damage := watchdog.damage(error)):
             raise
         wait_for_disk_space(run)
-        remove_torn_lines(run / current.folder)
+        remove_torn_lines(run / current.folder)  # those that were only half written
         raise false_start.FalseStart(damage["why"]) from None
 
 

@@ -40,16 +40,19 @@ class StockWriteReader:
         """
         all_stores = [stores.store_named(spec, name) for name in stores.names_on_platform(spec)]
         readable = [store for store in all_stores if store.finds_stock_writes]
+        # `read_all_stores` reads the stores that the spec's paths name. Nothing is sent on these, so they need no rate.
         paths = [PathSpec(f"{store.name}/applications", interval_ms=0, deadline_ms=0) for store in readable]
         skipped = _unreadable_followers(writers_reads)
         servers = [one for one in servers or self._target.instances() if (one.component, one.name) not in skipped]
         reads_began_ns = time.monotonic_ns()
         reads = read_all_stores(replace(spec, paths=paths, instances=servers))
         self._catch_up_with_history(round_began_ns)
+        # Date each read at the earliest moment, since the stock clients go on writing while we read.
         reads = [replace(read, at=reads_began_ns, ids=self._without_earlier_rounds(read.ids)) for read in reads]
         return writes_to_verify(self._writes_of_round, reads), reads
 
     def _catch_up_with_history(self, round_began_ns: int) -> None:
+        """Read the history's new lines, and divide all writes between this round and the earlier ones."""
         writes = [*self._writes_of_round, *(Operation(**line) for line in self._history.new_lines())]
         self._ids_of_earlier_rounds.update(op.id for op in writes if op.start < round_began_ns)
         self._writes_of_round = [op for op in writes if op.start >= round_began_ns]
@@ -64,6 +67,7 @@ def _unreadable_followers(reads: Iterable[FinalRead]) -> set[tuple[str, str]]:
     roles = {(read.store.partition("-")[0], read.instance): read.role for read in reads if not read.complete}
     followers = set()
     for (component, name), role in roles.items():
+        # A server is known to be a follower only if it has a role, and its product has a leader with another role.
         leading_role = SERVER_CLASSES[component].leading if role and component in SERVER_CLASSES else None
         if leading_role and role != leading_role:
             followers.add((component, name))

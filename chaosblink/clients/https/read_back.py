@@ -9,6 +9,11 @@ A missing write counts as lost only if three doubts are ruled out:
    before and after each pass over the ids, a new write must be found, and an id that was never written must not.
 2. A list may show only its first page, and entries may expire. So an older write must still be found.
 3. The acknowledgement may have been an error page with status 200. So it must resemble those of the stored writes.
+
+`ReadBack.stored_ids` rules out the first doubt, and `ReadBack.doubtful_losses` looks for the other two.
+
+We choose an id for each write, but the application may assign its own. The user's `read_back` then has a placeholder
+such as `{answer.id}`, which is filled in from the write's acknowledgement. These are the *assigned values*.
 """
 
 from __future__ import annotations
@@ -74,7 +79,7 @@ class ReadBack:
         settings = self._request.settings
         self._not_found_statuses = [int(settings["missing"])] if "missing" in settings else NOT_FOUND_STATUSES
         self._acknowledgements = client.account.notes()
-        """By write id, what its acknowledgement had: the `values` that the server assigned, and its `words`."""
+        """What the writer has noted of each acknowledgement, by write id: the assigned `values`, and its `words`."""
         self._last_answers: dict[str, str] = {}
         """By the id of a missing write, a description of the last answer to its `read_back`."""
         self._retry_policy = tenacity.AsyncRetrying(
@@ -87,11 +92,10 @@ class ReadBack:
     async def verify_answers_are_meaningful(self) -> None:
         """Raise Unreadable unless `read_back` finds a new write, and does not find an id that was never written."""
         written_id = await self._retry_while_unreadable(self._make_new_write)
-        self._acknowledgements = self._client.account.notes()
+        self._acknowledgements = self._client.account.notes()  # read again, to include the new write
         unwritten_id = new_write_id()
-        self._acknowledgements[unwritten_id] = self._acknowledgements.get(
-            written_id, {}
-        )  # its request needs server-assigned values too
+        # The request for the unwritten id needs assigned values too, so it borrows those of the new write.
+        self._acknowledgements[unwritten_id] = self._acknowledgements.get(written_id, {})
         await self._retry_while_unreadable(self._expect_known_fate, written_id, is_stored=True)
         await self._retry_while_unreadable(self._expect_known_fate, unwritten_id, is_stored=False)
 
@@ -120,16 +124,21 @@ class ReadBack:
         stored = [write for write in writes if write.id in stored_ids]
         missing = [write for write in writes if write.id not in stored_ids]
         possibly_expired = await self._possibly_expired(missing, stored)
-        words = {write.id: set(self._acknowledgements.get(write.id, {}).get("words", ())) for write in writes}
-        # A missing write is doubtful if its acknowledgement lacks a word that those of all stored writes have.
-        words_of_success = set.intersection(*(words[write.id] for write in stored)) if stored else set()
-        answered_oddly = [
-            write.id
-            for write in missing
-            if not words_of_success <= words[write.id] and write.id not in possibly_expired
-        ]
+        unlike_successes = self._acknowledged_unlike_stored(missing, stored)
+        answered_oddly = [write_id for write_id in unlike_successes if write_id not in possibly_expired]
         by_reason = {MAY_HAVE_EXPIRED: possibly_expired, MAY_BE_ERROR_PAGES: answered_oddly}
         return {reason: ids for reason, ids in by_reason.items() if ids}
+
+    def _acknowledged_unlike_stored(self, missing: list[Operation], stored: list[Operation]) -> list[str]:
+        """Return the ids of the missing writes whose acknowledgement lacks a word that all stored writes got."""
+
+        def words_of(write: Operation) -> set[str]:
+            return set(self._acknowledgements.get(write.id, {}).get("words", ()))
+
+        if not stored:
+            return []
+        words_of_success = set.intersection(*(words_of(write) for write in stored))
+        return [write.id for write in missing if not words_of_success <= words_of(write)]
 
     async def _possibly_expired(self, missing: list[Operation], stored: list[Operation]) -> list[str]:
         """Return the ids of the missing writes that may have expired, because no older write is found either."""
@@ -137,10 +146,8 @@ class ReadBack:
         if not missing or user_rules_out_expiry:
             return []
         oldest_stored = min(stored, key=lambda write: write.end, default=None)
-        if oldest_stored and await self._ask_which_are_missing(
-            [oldest_stored.id]
-        ):  # it has left the list while we were reading
-            oldest_stored = None
+        if oldest_stored and await self._ask_which_are_missing([oldest_stored.id]):
+            oldest_stored = None  # it has vanished while we were reading, so any write may have expired
         return [write.id for write in missing if not oldest_stored or write.start < oldest_stored.end]
 
     def describe_missing(self, write_id: str) -> str:
@@ -245,7 +252,10 @@ async def why_unusable(client: HttpPath, path: PathSpec) -> str:
 
 
 def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
-    """Return what the application holds of a round's acknowledged writes; nothing for a path without `read_back`."""
+    """Return the acknowledged writes that the application holds, as one final read; none without `read_back`.
+
+    The checkers compare that read with the history of the round (one injected fault) to count the lost writes.
+    """
     client = HttpPath(spec, path)
     if not client.read_back:
         return []

@@ -10,6 +10,10 @@ methods, which add to `evidence`. What is cut depends on the server:
 
 A partition may spare the clients: the run's own, and the user's proxies and applications (the `ClientSide`).
 
+There are three kinds of plan: `plan_partition` drops all packets, `plan_fraction` drops a share of them or delays them,
+and `plan_connections` drops only those of some open connections. Each builds a *cut*, which is the firewall's rules as
+data, and loads it into the shell. No packet is affected until `apply`.
+
 The commands are shell functions from platforms/hosts/scripts. `cut_off` loads the rules, `roots` prints a server's top
 processes, and `gather` moves processes into a control group. `$connection` is the value of SSH_CONNECTION.
 """
@@ -52,7 +56,7 @@ class HostedNetwork:
         self.victim = victim
         self.evidence: dict[str, Any] = {}
         self._server = server_of_victim(victim)
-        self._token = victim.place["token"]
+        self._token = victim.place["token"]  # tells this fault's rules from those of others
         self._network_variables = victim.place.get("network", {})
         self._cuts_whole_machine = self._network_variables.get("cuts") == "machine"
         self._cuts_only_processes = self._network_variables.get("cuts") == "processes"
@@ -71,10 +75,12 @@ class HostedNetwork:
         """Plan to drop all packets, or all but the clients', and find the connections that will prove it."""
         self._directions = rules.directions(inbound, outbound)
         self._cuts_clients = clients
-        # `is_client` is None if the platform file leaves it open, and such servers may be clients too.
+        # The platform file may list proxies or applications that are clients of the victim. `part.is_client` is None
+        # for an entry that leaves this open, so only False rules it out.
         may_spare_proxies = not clients and any(part.is_client is not False for part in self._target.parts.values())
         client_side = ClientSide(self._target, self.instance) if may_spare_proxies else None
         cut = self._plan_cut(client_side)
+        # The proof tries connections that must fail. It needs to know what stays open, and which processes are cut off.
         openings = cut.openings if isinstance(cut, rules.NetworkCut) else ()
         victim_cgroup = f"{cut.server.mount}/{cut.server.path}" if isinstance(cut, rules.ProcessCut) else ""
         self._proof = PartitionProof(self._target, self.victim.instance, clients, openings, victim_cgroup, client_side)
@@ -112,7 +118,7 @@ class HostedNetwork:
         This is skipped if failed connections have proven the partition, because another victim's rules may drop every
         packet before this one's can.
         """
-        partition_was_checked = "unreachable" in self.evidence
+        partition_was_checked = "unreachable" in self.evidence  # `prove_partition` adds this key
         # That check has tried the server's port, if it has one, and the routes to its peers.
         if partition_was_checked and (self.instance.port or self.evidence["unreachable"]):
             return Span(after, time.monotonic_ns())
@@ -151,11 +157,10 @@ class HostedNetwork:
             self._directions,
             clients=self._spared_client_addresses(),
             ports=sorted({port for each in on_same_node for port in (each.own_port, each.port) if each.port}),
-            outer_devices=reach.arp_filterable_devices(
-                self._server, self._network_variables
-            ),  # the devices on which ARP stops too
+            # The devices on which ARP stops too.
+            outer_devices=reach.arp_filterable_devices(self._server, self._network_variables),
         )
-        if client_side and client_side.addresses:
+        if client_side and client_side.addresses:  # let the user's proxies reach every port on which the victim listens
             ports = sorted({*cut.ports, *client_side.victim.listening()})
             openings = [rules.Opening("tcp", address, near=port) for address in client_side.addresses for port in ports]
             cut = replace(cut, for_proxies=openings)
@@ -185,13 +190,13 @@ class HostedNetwork:
         """
         shell = self._shell
         run_is_here = self._network_variables["id"] == own_network_id()
-        # the server comes last
+        # Move the processes into one control group for each client, and a last one for the server.
         root_pids_by_group = self._client_processes(client_side, run_is_here) | {"server": "$(roots)"}
         cgroup_paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in root_pids_by_group.items()]
         pids_of_groups = [self._pids_in_group(path) for path in cgroup_paths]
         cgroup_mount = shell.run("cgroups")
         tcp_sockets = socket_table.parse_ss(shell.run("ss -Htanp 2>/dev/null"))
-        groups = []
+        groups = []  # each with the TCP sockets that its processes have open
         for path, group_pids in zip(cgroup_paths, pids_of_groups, strict=True):
             groups.append(rules.Cgroup(path, cgroup_mount, [each for each in tcp_sockets if each.pids & group_pids]))
         *client_groups, server_group = groups

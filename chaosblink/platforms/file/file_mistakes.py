@@ -94,6 +94,24 @@ def _contradictions_in_entry(part: Part, parts: Parts, only_read: bool) -> Itera
         yield f"{component}.{MANAGED_ENDPOINT}: only a store can be tested through an endpoint"
     if part.place in (MACHINES, PROCESSES) and not only_read:
         yield from _missing_commands(part)
+    yield from _mistakes_in_addresses(part)
+    if part.hand_over == "SIGUSR1" and part.place != CLUSTER:  # `hand_over` says how a leader is made to step down
+        yield f"{component}.hand_over: outside a cluster it takes a command, not a signal"
+    yield from _mistakes_in_secret_sources(part)
+    for key in ("hand_over", "start", "stop", AFTER_START, FAILOVER):  # the keys that hold a command
+        try:
+            shlex.split(part.written.get(key, ""))
+        except ValueError:
+            yield f"{component}.{key}: close its quotes"
+    yield from (f"{component}.{line}" for line in part.product.contradictions(part.written))
+    yield from _unknown_libraries(part)
+    if (account_owner := part.product.account_of) and account_owner not in parts:
+        yield f"{component}: it uses the account of {account_owner}, so describe that too"
+
+
+def _mistakes_in_addresses(part: Part) -> Iterator[str]:
+    """Yield the mistakes in an entry's hosts and ports. `part.service` is the address that clients use."""
+    component = part.component
     lists_several_hosts = "," in part.service
     if lists_several_hosts and not part.product.has_data:
         yield f"{component}.service: only a store takes a list; name one host"
@@ -105,8 +123,15 @@ def _contradictions_in_entry(part: Part, parts: Parts, only_read: bool) -> Itera
     for address in addresses:
         if address and int(address.rpartition(":")[2]) > 65535:
             yield f"{component}: {address}: a port is at most 65535"
-    if part.hand_over == "SIGUSR1" and part.place != CLUSTER:
-        yield f"{component}.hand_over: outside a cluster it takes a command, not a signal"
+
+
+def _mistakes_in_secret_sources(part: Part) -> Iterator[str]:
+    """Yield the mistakes in where an entry's secrets come from.
+
+    Outside a cluster, `account` names their sources, as in `env:PGPASSWORD`. In a cluster, `keys` names the keys of
+    Secrets, and `part.sources` has the Secret and the key of each.
+    """
+    component = part.component
     from_container = any(each.startswith("container:") for each in part.written.get(ACCOUNT, {}).values())
     if from_container and part.place != CONTAINERS:
         yield f"{component}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
@@ -115,15 +140,6 @@ def _contradictions_in_entry(part: Part, parts: Parts, only_read: bool) -> Itera
         yield f"{component}.keys: name the Secret in {component}.secret, or write SECRET/KEY"
     if AFTER_START_INPUT in part.keys and AFTER_START not in part.written:
         yield f"{component}.keys.{AFTER_START_INPUT}: add the command that reads it, as {component}.{AFTER_START}"
-    for key in ("hand_over", "start", "stop", AFTER_START, FAILOVER):
-        try:
-            shlex.split(part.written.get(key, ""))
-        except ValueError:
-            yield f"{component}.{key}: close its quotes"
-    yield from (f"{component}.{line}" for line in part.product.contradictions(part.written))
-    yield from _unknown_libraries(part)
-    if (account_owner := part.product.account_of) and account_owner not in parts:
-        yield f"{component}: it uses the account of {account_owner}, so describe that too"
 
 
 def _mistakes_in_plugin_keys(parts: Parts) -> Iterator[str]:
@@ -157,6 +173,7 @@ def _missing_commands(part: Part) -> Iterator[str]:
         yield f"{part.component}.{commands[0]} is not used with a unit; remove one of them"
     if "unit" not in part.written and not {"pid_file", "start"} <= {*commands}:
         yield f"{part.component}: add the servers' systemd `unit`, or their `pid_file` and a `start` command"
+    # Several processes on this machine need different units or pid files, so `{name}` must stand for the server's name.
     has_placeholder = "{name}" in str(part.written.get("unit", part.written.get("pid_file")))
     if part.place == PROCESSES and len(part.servers) > 1 and not has_placeholder:
         yield f"{part.component}: write {{name}} in its unit or pid_file, where the servers differ"

@@ -83,7 +83,7 @@ def read(path: Path, only_read: bool = False) -> Parts:
     content = yaml_files.read_yaml(path, written=True)
     content = scalars.with_written_text(path_keys.with_json_bodies(content))
     redaction.learn_secrets_in_values(content)  # so that no message shows a secret that the file holds
-    # the schema checks these
+    # Each top-level value must be a mapping, except under these keys, whose form the schema checks later.
     may_be_no_mapping = (
         LOCUSTFILE,
         RULES_OFF,
@@ -106,48 +106,53 @@ def read(path: Path, only_read: bool = False) -> Parts:
 def check_content(content: dict[str, Any], url_sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
     """Normalise and check a file's content, and return its entries; FileError names the first mistake.
 
-    `url_sources` says for each entry that had a URL where that URL is, so that its password can be read later.
+    `url_sources` has the source of each entry's URL, such as `env:DATABASE_URL`, for reading its password later.
     """
     content = {str(name): normalise_entry(entry) for name, entry in content.items()}
-    if (
-        mistake := next(unknown_components(content), "")
+    mistake = (
+        next(unknown_components(content), "")
         or next(misplaced_collections(content), "")
         or next(schemas.schema_problems(content, schema(content, only_read)), "")
-    ):
-        raise FileError(f"{path}: {mistake}")
-    parts = Parts(
-        content | {component: content[component] | {urls.FROM_URL: source} for component, source in url_sources.items()}
     )
+    if mistake:
+        raise FileError(f"{path}: {mistake}")
+    with_sources = {name: content[name] | {urls.FROM_URL: source} for name, source in url_sources.items()}
+    parts = Parts(content | with_sources)
     if mistake := next(contradictions(parts, only_read), ""):
         raise FileError(f"{path}: {mistake}")
     return parts
 
 
 def _expand_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], dict[str, str]]:
-    """Return the content with each connection URL spelt out in plain keys, and where each kind's URL is."""
+    """Return the content with each connection URL spelt out in plain keys, and the source of each entry's URL.
+
+    A URL stands under `service` (the address for clients) or `endpoint` (that of a managed service). An entry is left
+    as it is if its `account` has anything but sources of secrets, such as `env:NAME`. That mistake is reported later.
+    """
     expanded, url_sources = dict(content), {}
-    for component in (
-        name for name in content if name not in NON_SERVER_KEYS and name in components.platform_file_kinds()
-    ):
-        entry = content[component]
-        for key in (each for each in ("service", MANAGED_ENDPOINT) if each in entry):
+    for component, entry in content.items():
+        if component in NON_SERVER_KEYS or component not in components.platform_file_kinds():
+            continue
+        for key in ("service", MANAGED_ENDPOINT):
             try:
-                # a bad account is reported later
-                if _has_url(entry, key) and has_only_secret_sources(entry.get(ACCOUNT, {})):
-                    expanded[component] = urls.expand_url(
-                        components.entry_class(component), entry, key, path.resolve().parent
-                    )
+                if key in entry and _has_url(entry, key) and has_only_secret_sources(entry.get(ACCOUNT, {})):
+                    product = components.entry_class(component)
+                    expanded[component] = urls.expand_url(product, entry, key, path.resolve().parent)
                     url_sources[component] = entry[key]
             except ValueError as error:
                 raise FileError(f"{path}: {component}.{key}: {error}") from None
-        # Without a URL, the product may take the same settings from the user's environment, as libpq does.
         if component not in url_sources and has_only_secret_sources(entry.get(ACCOUNT)):
-            product = components.entry_class(component)
-            try:
-                expanded[component] = urls.with_url_values(product, entry, product.from_caller(entry))
-            except ValueError as error:
-                raise FileError(f"{path}: {component}: {error}") from None
+            expanded[component] = _with_settings_from_environment(component, entry, path)
     return expanded, url_sources
+
+
+def _with_settings_from_environment(component: str, entry: dict[str, Any], path: Path) -> dict[str, Any]:
+    """Return an entry without a URL, with the settings that its product takes from variables such as PGSSLMODE."""
+    product = components.entry_class(component)
+    try:
+        return urls.with_url_values(product, entry, product.from_caller(entry))
+    except ValueError as error:
+        raise FileError(f"{path}: {component}: {error}") from None
 
 
 def _has_url(entry: dict[str, Any], key: str) -> bool:
@@ -174,7 +179,10 @@ def normalise_entry(entry: Any) -> Any:
 
 
 def _normalise_value(key: str, value: Any) -> Any:
-    """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse."""
+    """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse.
+
+    For example, `back_within: 2m` becomes "120s", `tls: true` becomes "yes", and `service: [a, b]` becomes "a,b".
+    """
     with suppress(ValueError):
         if key in (*BOUNDS, MAY_LOSE, FAILOVER_WITHIN):
             return f"{scalars.parse_whole_duration(value)}s"

@@ -1,9 +1,14 @@
 """The base class of a server outside a cluster: a container, a machine, a process or a managed service.
 
-A platform file is the YAML file in which users describe their servers, with one entry for each component. Everything is
-done through a shell on the server's host. That shell knows the functions in the folder `scripts`, such as `inside` (run
-a command in the server's container or on its machine) and `in_network`. A `way` is a dictionary of shell variables that
-says how to enter the server's network.
+Faults and the log collector act on a server through this class. They do everything in a shell on the server's host.
+Each subclass defines these shell functions there, from the folder `scripts`:
+
+- `inside COMMAND` runs a command in the server's container or on its machine.
+- `in_network COMMAND` runs it in the server's network, as a firewall needs. There are several ways to get there, and
+  a `way` is a dictionary of the shell variables that select one.
+- `output_since TIME` prints the log that systemd or a container engine keeps. `usual_log` looks for a log file.
+
+A platform file is the YAML file in which users describe their servers, with one entry for each component.
 """
 
 from __future__ import annotations
@@ -21,7 +26,7 @@ from chaosblink.platforms.hosts.shell import COMMAND_TIMEOUT_S, Host, Shell, loa
 from chaosblink.platforms.logs import MAX_FETCHED_BYTES
 
 _LOG_SIZE = 'if [ -e "$1" ]; then [ -f "$1" ] && wc -c <"$1"; else echo 0; fi'
-"""Fails for a pipe or a device, because reading one would take the lines away from their reader."""
+"""Prints a file's size, or 0 if it is missing. Fails for a pipe or a device: we would steal its reader's lines."""
 
 
 class Location(NamedTuple):
@@ -92,14 +97,14 @@ class HostedServer:
         raise NotImplementedError
 
     def why_down(self) -> str:
-        """Return what else there is to say about a server that is not found running."""
+        """Return a hint to add to the error for a server that does not run; empty if there is none."""
         return ""
 
     def check_undo(self) -> None:
         """Raise PlatformError if a fault could not be undone."""
 
     def network(self) -> dict[str, str]:
-        """Return the variables with which `in_network` and the firewall work; PlatformError if nothing does."""
+        """Return the shell variables that `in_network` and the firewall need; PlatformError if no way works."""
         raise NotImplementedError
 
     def gateways(self) -> list[str]:
@@ -107,7 +112,11 @@ class HostedServer:
         return []
 
     def written_address(self, place: str) -> tuple[str, int] | None:
-        """Return the address and port that the file gives for this server under the key `place`, if any."""
+        """Return the address and port that the platform file gives for this server, if any.
+
+        `place` is the entry's key that lists the servers. `containers: {db1: "10.0.0.5:5432"}` gives an address, and
+        `containers: [db1]` gives none.
+        """
         if not isinstance(self.entry[place], dict):
             return None
         host, port = split_address(self.entry[place][self.name])

@@ -1,9 +1,17 @@
 """The `Target` for a platform file whose servers are outside a cluster. The run and its clients stay on this machine.
 
-A platform file is the YAML in which users describe their servers. A `Part` is its entry for one component, such as
-`redis`. Each server is a `HostedServer`, which runs commands on its host, and an `Instance`, its name and address.
+A `Target` is the engine's view of the platform under test. Runs and faults ask it for the servers (`instances`), for
+how clients reach them (`services`), and for which faults they allow (`cannot`).
 
-"Other" servers are those under the file's key `servers`, such as proxies, whose product we do not know.
+A platform file is the YAML in which users describe their servers. A `Part` is its entry for one component, such as
+`redis`, and `part.written` has the keys as the user wrote them. Each server appears in two forms: a `HostedServer` runs
+commands on its host, and an `Instance` is only its name and address.
+
+There are three kinds of server:
+
+- Those of a product that we know. Only these decide which faults the platform allows.
+- "Other" servers are those under the file's key `servers`, such as proxies, whose product we do not know.
+- A managed service (`parts.managed`) is a single `Endpoint`, which allows only a failover.
 """
 
 from __future__ import annotations
@@ -103,6 +111,7 @@ class HostsTarget(FileTarget):
         self._directory = next((entry.get("directory", "") for entry in entries.values()), "")
         self._holds_lock = False
         self._cache = SharedCache()
+        """What was found out about the servers, as JSON. After `share_in`, all processes of a run see the same."""
 
     @classmethod
     def from_file(cls, file: Path, parts: Parts) -> HostsTarget:
@@ -175,15 +184,16 @@ class HostsTarget(FileTarget):
     def shares_cores(self) -> bool:
         """Return whether any server runs on this machine, and so competes with our clients for CPU."""
         servers = (server for _, server in self.servers.values() if not isinstance(server, Endpoint))
-        return any(not server.host.destination for server in servers)
+        return any(not server.host.destination for server in servers)  # only a remote host has an ssh destination
 
     @property
     def copies(self) -> dict[str, int]:
+        """The number of servers of each component."""
         return {component: len(part.servers) for component, part in self.parts.items()}
 
     @cached_property
     def servers(self) -> dict[str, ComponentServer]:
-        """The servers by instance name. If components share a server's name, the component's name comes first."""
+        """The servers by instance name. If two components are both on `db1`, they get names such as `redis-db1`."""
         written = [(component, name) for component, part in self.parts.items() for name in part.servers]
         uses_of_name = Counter(name.rpartition("@")[2] for _, name in written)
         servers = {}
@@ -234,7 +244,7 @@ class HostsTarget(FileTarget):
         return self.use_services(self._cache.get_or_find("services", self._look_up_all_services))
 
     def lacks(self, component: str) -> list[str]:
-        """Return a line if the file has no such component, or for each server that its `ready` command rejects."""
+        """Return why a component cannot be used: the file lacks it, or servers fail the entry's `ready` command."""
         if component not in self.parts:
             return [self.why_absent(component)]
         command = self.parts[component].written.get(READY, "")
@@ -323,12 +333,19 @@ class HostsTarget(FileTarget):
         """Return a server's `Instance` as JSON."""
         component, server = self.servers[name]
         address, port, known_as = Location("", 0) if is_other_server(component) else server.locate()
-        if not isinstance(server, Container) and len(service_addresses := self.parts[component].entrances) == 1:
-            [(floating, _)] = service_addresses  # it moves to the next leader, so it does not identify this server
-            known_as = tuple(each for each in known_as if each != floating)
+        if not isinstance(server, Container):
+            known_as = self._without_floating_address(known_as, component)
         node = name if isinstance(server, Container) else str(server.host)
         instance = Instance(name, component, ordinal=0, address=address, port=port, node=node)
         return asdict(replace(instance, known_as=",".join(known_as), own_port=server.entry["port"]))
+
+    def _without_floating_address(self, addresses: tuple[str, ...], component: str) -> tuple[str, ...]:
+        """Leave out the clients' address if they have only one. It moves with the leader, and identifies no server."""
+        client_addresses = self.parts[component].entrances
+        if len(client_addresses) != 1:
+            return addresses
+        [(floating, _port)] = client_addresses
+        return tuple(each for each in addresses if each != floating)
 
     def _look_up_all_services(self) -> dict[str, Any]:
         return self.look_up_services(self._service_of)
@@ -343,10 +360,10 @@ class HostsTarget(FileTarget):
 
     def _certified_names(self, store: Part) -> Iterator[str]:
         """Yield the names that a store's TLS certificates may carry. An address that came from DNS is not trusted."""
-        yield from (host for host, _ in store.entrances)
+        yield from (host for host, _ in store.entrances)  # the addresses that clients use
         for instance in self.instances():
             if is_other_server(instance.component) or components.store_served_by(instance.component) != store.component:
-                continue
+                continue  # it is neither one of the store's servers nor a helper of theirs, such as a pooler
             server = self.server(instance)
             yield from instance.known_as.split(",")
             if written_address := self.parts[instance.component].servers[server.name]:

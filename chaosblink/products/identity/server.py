@@ -40,16 +40,18 @@ class Identity(Server):
 
     @classmethod
     def asks(cls, known: Known) -> Http:
-        """Use TLS if the service has a CA for its issuer, or if all servers of the platform use it."""
+        """Return the request for a node's state. Its `host` is the name in the certificate, or empty for plain HTTP.
+
+        With an issuer, TLS is used if the service has a CA. Without one, it is used if all servers of the platform do.
+        """
         service = known.services.get(cls.name, Service())
         if service.value("issuer"):
             issuer = urlsplit(service.value("issuer"))
             headers = (("host", issuer.netloc), ("x-forwarded-proto", issuer.scheme))
-            certified = issuer.hostname if service.ca_file else ""
-            return Http(
-                discovery_path(issuer.geturl()), host=certified or "", headers=headers
-            )  # without a host, no TLS
-        return Http(cls.question.path, service.value("host", HOST) if os.environ.get(TRUSTED_CA_VARIABLE) else "")
+            tls_name = (issuer.hostname or "") if service.ca_file else ""
+            return Http(discovery_path(issuer.geturl()), host=tls_name, headers=headers)
+        tls_name = service.value("host", HOST) if os.environ.get(TRUSTED_CA_VARIABLE) else ""
+        return Http(cls.question.path, tls_name)
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:

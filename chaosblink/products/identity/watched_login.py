@@ -3,6 +3,9 @@
 A provider also ends logins by its own rules: after a lifetime, at a limit of sessions, or when a refresh token is used
 twice. So if the login is gone, we give a *control login* the same treatment without a fault. The fault is blamed only
 if that one survives. `IdentityAway` means that the provider gave no decision.
+
+`provider` is our client of the OpenID provider. Its `ledger` is a file that notes every open login of our test users,
+each with the request that ends it (`ending`). All `_..._at` times are on the monotonic clock.
 """
 
 from __future__ import annotations
@@ -35,7 +38,7 @@ ROUNDING_S = 1.0
 """Providers count lifetimes in whole seconds."""
 MAX_CONTROL_LOGINS = 200
 MAX_CONTROL_WAIT_S = 300.0
-"""The control login is followed by at most so many others, and lasts at most so many seconds."""
+"""The most further logins with which we try to push out a control login, and the most seconds that we let it age."""
 NO_ANSWER_ERRORS = (IdentityAway, aiohttp.ClientError, OSError)
 
 
@@ -61,7 +64,7 @@ class WatchedLogin:
         self._stop_renewing = threading.Event()
         self._renewer = threading.Thread(target=self._renew_in_time, daemon=True)
         self._refusal: LoginFailed | None = None
-        """The provider's first refusal since the login last worked. All `_..._at` times are monotonic."""
+        """The provider's first refusal since the login last worked."""
         self._refused_at = 0.0
         self._renewal_may_be_lost = False
         """Whether a renewal may have reached the provider without an answer."""
@@ -117,7 +120,7 @@ class WatchedLogin:
                 asyncio.run(self._renew_and_use())
 
     async def _renew_and_use(self) -> None:
-        """Renew the login and fetch the profile. Note a refusal; raise one of NO_ANSWER if there is no decision."""
+        """Renew the login and fetch the profile. Note a refusal; raise one of NO_ANSWER_ERRORS without a decision."""
         try:
             if self.tokens.refresh_token:  # the access token may have expired meanwhile
                 await self._renew()
@@ -136,6 +139,7 @@ class WatchedLogin:
             self._refusal = None
 
     async def _renew(self) -> None:
+        """Exchange the refresh token for new tokens, and note in the ledger how to revoke the new one."""
         asked_at = time.monotonic()
         before = self.tokens
         try:
@@ -148,9 +152,8 @@ class WatchedLogin:
         self._renewed_at = asked_at
         self._renewal_may_be_lost = False
         ending = openid_steps.revocation_request(self._account, self.tokens)
-        self.open_sessions[:] = [
-            self._provider.ledger.note_login(self._account["username"], ending, self.open_sessions[0])
-        ]
+        renewed = self._provider.ledger.note_login(self._account["username"], ending, renews=self.open_sessions[0])
+        self.open_sessions[:] = [renewed]
 
     def _why_expired(self) -> str:
         """Return a reason if the refusal came after the lifetime that the provider had stated."""
@@ -165,15 +168,18 @@ class WatchedLogin:
         control = WatchedLogin(self._provider)
         try:
             await control.log_in()
+            # 1. A limit of sessions: open as many further logins as were open at once after the watched one began.
             other_logins = self._provider.ledger.peak_logins_between(
                 self.open_sessions[0], self._account["username"], until=control.open_sessions[0]
             )
             if other_logins and await control._is_pushed_out_by(min(MAX_CONTROL_LOGINS, other_logins)):
                 limit = f"the provider's limit of sessions ends one after {other_logins} more logins"
                 return f"{limit}, fault or not; add a user"
+            # 2. A lifetime that the provider has not stated: wait for as long as the watched login had lasted.
             age_s = min(MAX_CONTROL_WAIT_S, self._refused_at - self._logged_in_at)
             if not self.tokens.lasts_s and await control._is_refused_after(age_s):
                 return f"the provider also ends a session within {age_s:.0f} s without a fault; raise its lifetime"
+            # 3. Single-use refresh tokens: if an answer was lost, we have sent the same token twice.
             if self._renewal_may_be_lost and await control._is_refused_on_token_reuse():
                 return "a renewal got no answer, and the provider accepts each refresh token only once"
         except (LoginFailed, *NO_ANSWER_ERRORS):

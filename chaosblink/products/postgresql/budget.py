@@ -5,7 +5,12 @@ and neither does a session that waits for a lock or a standby. They keep the con
 an abandoned connection counts against the limit until the server has closed it too. That happens when the outage ends,
 and the next write then starts at once.
 
-A `Budget` counts the connections to one address. Our writers and health queries log in through `Budgets.connect`.
+A `Budget` counts the connections to one address. Our writers and health queries log in through `Budgets.connect`, which
+picks the budget for each host. A client can abandon two things, and each is counted in its own way:
+
+1. A connection whose statement has timed out. We keep a copy of its socket, and count it until the server closes it.
+2. A login that is still under way. It goes on in the background and counts until it ends, but only if a *liveness test*
+   shows that the server still answers. Otherwise, it is cancelled.
 """
 
 from __future__ import annotations
@@ -43,11 +48,12 @@ class Budget:
     """The connections to one address.
 
     A client gets a connection from `connect`. It calls `note_successful_write` after each write, and `abandon` before
-    it cuts a connection whose statement has timed out. The limit covers connections in use, logins, and abandoned ones
-    of both.
+    it cuts a connection whose statement has timed out. The limit covers the connections in use, the logins under
+    way, and the abandoned connections and logins.
 
-    A fifth of the limit is a reserve, in case the address leads to a new server while the old one holds all others. One
-    reserved connection is released after 4 s without a successful write, the next after 8 s, and so on.
+    A fifth of the limit is a reserve. After a failover, the address may lead to a new server while the old one still
+    holds all our other connections. The reserve is released slowly: with a limit of 50, clients get 40 connections, a
+    41st after 4 s without a successful write, a 42nd after 8 s, and so on.
     """
 
     def __init__(self, address: str, port: int, limit: int) -> None:
@@ -58,9 +64,9 @@ class Budget:
         """When a write last succeeded."""
         self._in_use: WeakSet[Connection] = WeakSet()
         self._logins: set[asyncio.Task[Connection]] = set()
-        """The logins under way."""
+        """The logins under way, including the abandoned ones."""
         self._abandoned_logins: set[asyncio.Task[None]] = set()
-        """A task for each login that its client has stopped waiting for."""
+        """For each abandoned login, the task that watches it (`_count_until_login_ends`)."""
         self._abandoned_sockets: list[socket.socket] = []
         """Copies of the sockets of cut connections, which show when the server closes its end."""
         self._queue: list[object] = []
@@ -145,8 +151,9 @@ class Budget:
     ) -> None:
         """Keep counting an abandoned login until it ends, if the server is alive and so still holds it.
 
-        A paused PgBouncer does that before its `auth_query`. A frozen server accepts no connection, and to count its
-        logins would leave no room to find its successor.
+        When this task ends, `_forget_login` cancels the login and frees its room. A paused PgBouncer is alive, and
+        holds each login before its `auth_query`. A frozen server is not: if its logins counted, they would leave no
+        room to find its successor.
         """
         is_alive = login.done() or await asyncio.shield(liveness or self._test_liveness())
         if is_alive or login.done():  # the login may have ended during the test
@@ -162,7 +169,8 @@ class Budget:
         """Return a test of whether the server is alive. A running or a recent test is reused."""
         test, now = self._liveness_test, time.monotonic()
         is_in_this_loop = test and test.get_loop() is asyncio.get_running_loop()
-        if not test or not is_in_this_loop or (test.done() and now - self._liveness_tested_at > _SLOW_LOGIN_S):
+        is_stale = test and test.done() and now - self._liveness_tested_at > _SLOW_LOGIN_S
+        if not test or not is_in_this_loop or is_stale:
             test = asyncio.create_task(self._server_answers())
             self._liveness_test, self._liveness_tested_at = test, now
         return test
@@ -204,7 +212,10 @@ class Budgets:
         return any(budget.is_exhausted for key, budget in list(_budgets.items()) if key[0] == self._group)
 
     async def connect(self, log_in: Callable[..., Coroutine[Any, Any, Connection]], options: Options) -> Connection:
-        """Try each host of libpq's parameters in turn, within that host's budget, until one refuses the password."""
+        """Return a connection to the first host in libpq's `options` that accepts one, within that host's budget.
+
+        If a host refuses the password, no further one is tried.
+        """
         errors: list[psycopg.Error] = []
         for host_options in split_by_host(options):
             try:

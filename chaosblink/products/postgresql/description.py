@@ -2,9 +2,11 @@
 
 A *platform file* is the YAML that tells us where the user's servers are, and an *entry* is one product's section of it.
 
-- `PostgresqlEntry` declares the entry's keys, and reads them from a connection URL. The *caller* is the user who runs
-  our command, and `CALLERS_ENVIRONMENT` is their environment. *Protections* are the libpq parameters that guard the
-  password.
+- `PostgresqlEntry` declares the entry's keys. The file's loader calls `from_url` for an entry with a connection URL,
+  and `from_caller` for one without. At the end, `for_clients` turns the values into what our test clients connect with.
+  The *caller* is the user who runs our command. *Protections* are the libpq parameters that decide whether a server
+  gets the password, such as `sslmode` and `sslrootcert`. We follow those of the caller's PG* variables and service
+  file too, so that we send no password where psql would not.
 - `SIGNS` lets `chaosblink describe` recognize the servers among pods and containers. To support another operator, add
   it to `INSTALLERS`.
 - `ADVICE` maps the servers' errors, and a run's failures, to what the user should change.
@@ -78,8 +80,9 @@ _OTHER_TIMEOUTS = {
     "socket_timeout": ("tcp_user_timeout", 1000),
 }
 """The timeouts of JDBC and Prisma in seconds, each with libpq's closest parameter and the factor to its unit."""
-_USUAL_CA = "~/.postgresql/root.crt"
 _SCHEMA = r"[\w$.-]{1,63}"
+_USUAL_CA = "~/.postgresql/root.crt"
+"""Where libpq looks for the CA of the servers."""
 _USUAL_KEY = "~/.postgresql/postgresql.key"
 """Where libpq looks for the key of a client certificate."""
 
@@ -113,35 +116,30 @@ class PostgresqlEntry(Entry):
 
     @classmethod
     def from_url(cls, url: Url) -> EntryValues:
-        """Take libpq's defaults, and ignore options that do not decide where and how a client connects.
+        """Return the entry's values that a URL gives, with libpq's defaults and the caller's protections.
 
-        The caller's variables and service file count where they protect the password.
+        Options that do not decide where and how a client connects are ignored.
         """
         options = url.options
         values = super().from_url(url)
         values["dbname"] = options.get("dbname") or url.path or url.username
         if len(url.hosts) > 1:
             values["target_session_attrs"] = "any"  # libpq's default
-        schema = options.get("currentSchema") or options.get("schema") or "public"  # JDBC's option, then Prisma's
-        if schema != "public":
-            is_one_schema = "currentSchema" not in options and re.fullmatch(_SCHEMA, schema)
-            values |= {"schema": schema} if is_one_schema else {"options": f"-c search_path={schema}"}
-        for name, (closest, factor) in _OTHER_TIMEOUTS.items():
-            if re.fullmatch(SECONDS.pattern, options.get(name, "")):
-                values[closest] = str(int(options[name]) * factor)
+        values |= _schema_settings(options)
+        values |= _timeouts_of_other_drivers(options)
+
         in_url = as_libpq_parameters(options)
         with_environment = _with_users_environment(in_url)
         implied_port = None if url.has_port else with_environment.get("port")
         if implied_port and {implied_port} != {str(port) for _, port in url.hosts}:
             raise ValueError("PGPORT or the service file names another port than the usual one; write it into the URL")
-        values |= {name: in_url[name] for name in LIBPQ_SETTINGS if name in in_url} | _password_protections(
-            with_environment
-        )
+        values |= {name: in_url[name] for name in LIBPQ_SETTINGS if name in in_url}
+        values |= _password_protections(with_environment)
         return {name: value for name, value in values.items() if value}
 
     @classmethod
     def from_caller(cls, written: Mapping[str, Any]) -> EntryValues:
-        """Protect a password from PGPASSWORD as psql would."""
+        """Return the caller's protections if the entry takes its password from PGPASSWORD and says nothing on TLS."""
         uses_pgpassword = written["account"].get("password") == "env:PGPASSWORD"
         states_tls = bool(written.keys() & {TLS_KEY, "sslmode"})
         if not uses_pgpassword or states_tls:
@@ -150,6 +148,7 @@ class PostgresqlEntry(Entry):
 
     @classmethod
     def checks_names(cls, service: Service) -> bool:
+        """Return whether our clients must know the names in the servers' certificates, as they connect by address."""
         return service.value("sslmode") == "verify-full" or service.has("patroni_password")
 
     @classmethod
@@ -168,17 +167,38 @@ class PostgresqlEntry(Entry):
         return settings | {"tables": TABLE_PREFIX, "sslmode": mode}, secrets
 
 
+def _schema_settings(url_options: Mapping[str, str]) -> EntryValues:
+    """Translate JDBC's `currentSchema` or Prisma's `schema` into our setting `schema`, or else into a search path."""
+    schema = url_options.get("currentSchema") or url_options.get("schema") or "public"
+    if schema == "public":
+        return {}
+    is_one_schema = "currentSchema" not in url_options and re.fullmatch(_SCHEMA, schema)  # JDBC's may be a list
+    return {"schema": schema} if is_one_schema else {"options": f"-c search_path={schema}"}
+
+
+def _timeouts_of_other_drivers(url_options: Mapping[str, str]) -> EntryValues:
+    """Translate the timeouts of JDBC and Prisma into libpq's parameters."""
+    timeouts: EntryValues = {}
+    for name, (libpq_name, factor) in _OTHER_TIMEOUTS.items():
+        if re.fullmatch(SECONDS.pattern, url_options.get(name, "")):
+            timeouts[libpq_name] = str(int(url_options[name]) * factor)
+    return timeouts
+
+
 def _with_users_environment(in_url: EntryValues) -> EntryValues:
-    """Return these parameters of libpq, and those that it takes from the user's variables and service file."""
+    """Return a URL's libpq parameters, plus those that libpq takes from the caller's variables and service file.
+
+    Their TLS files are added only if `sslmode` demands TLS.
+    """
     has_variables = any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS_ENVIRONMENT)
     if "service" not in in_url and not has_variables:
         return in_url
-    protections = _callers_settings.resolve_parameters(
+    resolved = _callers_settings.resolve_parameters(
         {name: in_url[name] for name in ("service", *SECURITY_PARAMETERS) if name in in_url}
     )
-    demands_tls = protections.get("sslmode") in TLS_MODES
+    demands_tls = resolved.get("sslmode") in TLS_MODES
     unused = () if demands_tls else ("sslrootcert", CRL, *CLIENT_CERTIFICATE)
-    return {name: value for name, value in protections.items() if name not in unused} | in_url
+    return {name: value for name, value in resolved.items() if name not in unused} | in_url
 
 
 def _password_protections(parameters: EntryValues) -> EntryValues:
@@ -192,7 +212,8 @@ def _password_protections(parameters: EntryValues) -> EntryValues:
         for name in SECURITY_PARAMETERS
         if parameters.get(name)
     }
-    if protections.get("sslmode") not in TLS_MODES:
+    demands_tls = protections.get("sslmode") in TLS_MODES
+    if not demands_tls:  # `disable`, `allow` and `prefer` protect nothing
         protections.pop("sslmode", None)
     elif CA_CERT_KEY not in protections and os.path.isfile(usual := os.path.expanduser(_USUAL_CA)):  # noqa: PTH111, PTH113 - never raise
         protections[CA_CERT_KEY] = usual
@@ -275,6 +296,7 @@ class PostgresqlSigns(Signs):
     """Recognizes PostgreSQL, asks its servers, and proposes the user and the database."""
 
     def ask(self, door: Door) -> Told | None:
+        """Return what the server at a port (`door`) tells about itself; None if it is not PostgreSQL."""
         return survey.ask_port(door)
 
     def members(self, servers: RunningServers) -> Members:
@@ -345,7 +367,10 @@ class PostgresqlAdvice(Advice):
         return "has a watchdog, which may REBOOT THE WHOLE MACHINE when Patroni is killed or frozen"
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
-        """Name what lets a commit end before a standby has it, and a pooler's wait."""
+        """Yield the likely causes of a run's failure: PgBouncer's back-off, and asynchronous commits.
+
+        `settings` has what the run has read from the servers, in the report's words.
+        """
         if Cause.POOLER_BACKS_OFF in self.causes(failure):
             yield LikelyCause(
                 "After one failed connection, PgBouncer refuses all clients for a while, by default for 15 s.",
@@ -354,6 +379,7 @@ class PostgresqlAdvice(Advice):
         lost_in_failover = failure.lost_writes and not failure.restarted
         if not lost_in_failover or settings.get("replication") != "asynchronous":
             return
+        # Commits wait for a standby only if a standby is named and synchronous_commit is on. Blame the missing one.
         name = SYNC_STANDBY_NAMES if settings.get(SYNC_STANDBY_NAMES) == "empty" else "synchronous_commit"
         cause = f"The likely cause is that commits wait for no standby: {name} is {settings.get(name)}."
         is_patronis = name == SYNC_STANDBY_NAMES and settings.get(MANAGED_BY) == PATRONI
@@ -363,6 +389,7 @@ class PostgresqlAdvice(Advice):
         )
 
 
+# The first argument maps a regular expression for a server's error to the remedy that we print.
 ADVICE = PostgresqlAdvice(
     {
         "password authentication failed|SASL authentication failed|role .* does not exist": WRONG_ACCOUNT_REMEDY,

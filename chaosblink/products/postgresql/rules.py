@@ -1,10 +1,20 @@
 """PostgreSQL's conformance rules about lost data, and about servers that differ (docs/reference/rules.md).
 
-A rule only reads. It yields a text or a `Finding` (a reason and a fix) for something wrong. `Present` notes something
-that must survive a fault, and `servers.present_before_fault` holds those notes after one. `servers.each(reader)` calls
-a reader for every server, and returns the results by name; `compared` does so if there are at least two. An *endpoint*
-is a managed database, of which we reach only the primary. The rules for the steps of a failover are in
-`failover/rules.py`.
+`chaosblink conformance` applies them to running servers. A rule only reads. The rules for the steps of a failover are
+in `failover/rules.py`.
+
+`@rule` takes the rule's name, the heading under which it is listed, and its title. `fix` is the default advice, and
+`experiment` is the fault that would show the harm. The function below it can:
+
+- yield a text, or a `Finding` (a reason and a more specific fix), for something wrong;
+- yield `Present` for something that must survive a fault; after one, `servers.present_before_fault` has these notes;
+- yield `Unexamined` for a detail that it cannot read, which leaves its result unchanged;
+- raise `NotChecked` if it cannot decide, or `NotApplicable` if there is nothing to check.
+
+`servers.each(reader)` calls a reader for every server, and returns the results by name; `compared` does so if there are
+at least two. The reader `read_state` gives a server's settings and the `rows` of several system views.
+`read_as_application` gives one row with what the application's role sees in its database. An *endpoint* is a managed
+database, of which we reach only the primary. The *failover manager* is the program that promotes, such as Patroni.
 """
 
 from __future__ import annotations
@@ -100,19 +110,27 @@ def synchronous(servers: Servers) -> Found:
         if setting == SYNC_STANDBY_NAMES and servers.is_endpoint and not failover_manager.is_recognized:
             raise NotChecked("commits wait for no standby, but the provider may replicate the storage")
         why = f"commits wait for no standby ({setting} is {settings[setting] or 'empty'})"
-        yield Finding(why, f"{_fix_for_asynchronous(failover_manager, settings) or synchronous.fix}; {_OR_ACCEPT_LOSS}")
-    elif not servers.is_endpoint:
-        # An archiver or a subscriber can confirm commits too, but can never be promoted.
-        non_standbys = [row for row in _confirming_senders(failover_manager, "potential") if not row["is_standby"]]
-        if len(non_standbys) >= StandbyNames.parse(settings[SYNC_STANDBY_NAMES]).needed:
-            when = (
-                " while the standbys are down" if all(row["sync_state"] == "potential" for row in non_standbys) else ""
-            )
-            confirmers = ", ".join(row["application_name"] for row in non_standbys)
-            why = f"{confirmers} confirms commits{when}, but is no standby"
-            yield Finding(
-                why, f"{_fix_for_asynchronous(failover_manager, settings) or synchronous.fix}; {_OR_ACCEPT_LOSS}"
-            )
+    elif servers.is_endpoint:  # it does not show who confirms its commits
+        return
+    else:
+        why = _why_non_standbys_suffice(failover_manager, settings)
+    if why:
+        fix = _fix_for_asynchronous(failover_manager, settings) or synchronous.fix
+        yield Finding(why, f"{fix}; {_OR_ACCEPT_LOSS}")
+
+
+def _why_non_standbys_suffice(failover_manager: Manager, settings: Row) -> str:
+    """Return a reason if clients other than standbys are enough to confirm a commit; empty if they are not.
+
+    An archiver or a subscriber can confirm commits too, but can never be promoted.
+    """
+    non_standbys = [row for row in _confirming_senders(failover_manager, "potential") if not row["is_standby"]]
+    if len(non_standbys) < StandbyNames.parse(settings[SYNC_STANDBY_NAMES]).needed:
+        return ""
+    are_only_spares = all(row["sync_state"] == "potential" for row in non_standbys)
+    when = " while the standbys are down" if are_only_spares else ""
+    confirmers = ", ".join(row["application_name"] for row in non_standbys)
+    return f"{confirmers} confirms commits{when}, but is no standby"
 
 
 def _confirming_senders(failover_manager: Manager, *further_states: str) -> list[Row]:
@@ -126,27 +144,30 @@ def _fix_for_asynchronous(failover_manager: Manager, settings: Row) -> str:
     The user may paste a command from it, so it has one only if that is safe in the cluster's present state.
     """
     with suppress(NotChecked, ConnectionError):
-        if setting_that_skips_standbys(settings) != "synchronous_commit":
-            return failover_manager.servers.if_healthy(failover_manager.how_to_make_synchronous())
-        caught_up = sum(map(is_caught_up, _confirming_senders(failover_manager)))
-        if caught_up < StandbyNames.parse(settings[SYNC_STANDBY_NAMES]).needed:
-            return (
-                f"first see that the standbys in {SYNC_STANDBY_NAMES} keep up, or commits that wait for them would hang"
-            )
-        account = f"{settings['role']} IN DATABASE {settings['database']}"
-        if settings["source"] == "client" or not _can_be_pasted(account):
-            return "remove synchronous_commit from the options of the connection or the role"
-        if settings["source"] == "configuration file":
-            server_names = ", ".join(server.name for server in failover_manager.servers.answers)
-            fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD_COMMAND} on {server_names}"
-        else:
-            fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {failover_manager.servers.leader.name}"
-            fix += ", which applies to that role's new sessions"
-        fix = (
-            failover_manager.state(failover_manager.servers.leader).fix_if_on_command_line("synchronous_commit") or fix
-        )
-        return failover_manager.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
+        if setting_that_skips_standbys(settings) == "synchronous_commit":
+            return _how_to_turn_on_synchronous_commit(failover_manager, settings)
+        # Otherwise, the list of standbys must change. `if_healthy` withholds a fix while a server is out of service.
+        return failover_manager.servers.if_healthy(failover_manager.how_to_make_synchronous())
     return ""
+
+
+def _how_to_turn_on_synchronous_commit(failover_manager: Manager, settings: Row) -> str:
+    """Return how to turn synchronous_commit on, in the place where it was turned off (`source` in pg_settings)."""
+    servers = failover_manager.servers
+    caught_up = sum(map(is_caught_up, _confirming_senders(failover_manager)))
+    if caught_up < StandbyNames.parse(settings[SYNC_STANDBY_NAMES]).needed:
+        return f"first see that the standbys in {SYNC_STANDBY_NAMES} keep up, or commits that wait for them would hang"
+    account = f"{settings['role']} IN DATABASE {settings['database']}"
+    if settings["source"] == "client" or not _can_be_pasted(account):
+        return "remove synchronous_commit from the options of the connection or the role"
+    if settings["source"] == "configuration file":
+        server_names = ", ".join(server.name for server in servers.answers)
+        fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD_COMMAND} on {server_names}"
+    else:
+        fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {servers.leader.name}"
+        fix += ", which applies to that role's new sessions"
+    fix = failover_manager.state(servers.leader).fix_if_on_command_line("synchronous_commit") or fix
+    return servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
 
 
 def _can_be_pasted(name: str) -> bool:
@@ -236,7 +257,7 @@ def hba(servers: Servers) -> Found:
         elif state.answers.get(HBA_IS_NEWER):
             fix = f"see that the file still admits every client and standby, then run {RELOAD_COMMAND} there"
             yield Finding(f"{name} has not reloaded pg_hba.conf since it changed", fix)
-        elif HBA_IS_NEWER not in state.answers:
+        elif HBA_IS_NEWER not in state.answers:  # our account may not run that query
             yield Unexamined("whether pg_hba.conf was reloaded")
         for_clients = (row for row in state.rows(HBA_RULES) if not row["error"] and row["database"] != ["replication"])
         lines_by_server[name] = {_hba_line(row) for row in for_clients if not _is_for_a_server(servers, row)}
@@ -269,11 +290,8 @@ def archiving(servers: Servers) -> Found:
     states = servers.each(read_state)
     modes = {name: _archive_mode(state.settings) for name, state in states.items()}
     if modes[servers.leader.name] == "off" and "on" not in modes.values():  # with `always`, a standby may do it alone
-        if (
-            primary.settings["archive_mode"] != "off"
-            and _discards_wal(primary.settings)
-            and not servers.present_before_fault
-        ):
+        has_only_placeholder = primary.settings["archive_mode"] != "off" and _discards_wal(primary.settings)
+        if has_only_placeholder and not servers.present_before_fault:
             how = "set up an archive, or turn this rule off"
             raise NotChecked("there is no archive, because archive_command discards the WAL", how)
         raise NotApplicable
@@ -281,6 +299,7 @@ def archiving(servers: Servers) -> Found:
     yield from (f"WAL archiving is not set up on {name}" for name, mode in modes.items() if mode == "off")
     name = servers.leader.name
     repair = "repair archive_command there, and reload; the server's log has the error"
+    # These two queries return a row only for trouble: the latest attempt has failed, or a WAL file has waited too long.
     if failed := primary.rows("pg_stat_archiver"):
         yield Finding(f"WAL archiving fails on {name}, last for {failed[0]['last_failed_wal']}", repair)
     elif primary.answers.get("pg_ls_archive_statusdir()"):

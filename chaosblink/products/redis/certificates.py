@@ -2,7 +2,15 @@
 
 redis-py can only demand the name that it has dialled. It also trusts the system's CAs besides the given one, so without
 a check of the name, any public certificate would do. Our own check runs after the handshake, and before the password is
-sent. The settings come from environment variables, which all processes of a run inherit.
+sent. The settings come from environment variables, which all processes of a run inherit:
+
+1. Without TRUSTED_CA_VARIABLE, the servers use no TLS.
+2. With UNVERIFIED_VARIABLE, we encrypt but check nothing, like the user's applications.
+3. With BY_ADDRESS_VARIABLE, we dial addresses that are in no certificate, so our own check applies. It demands one of
+   the names in CERTIFICATE_NAMES_VARIABLE or, if there are none, a certificate from the given CA.
+4. Otherwise, redis-py checks the name itself.
+
+A client needs the arguments of both `tls_options` and `certificate_check_options`.
 """
 
 from __future__ import annotations

@@ -3,6 +3,10 @@
 The conformance rules make a `Failover`, which reads all servers and Sentinels, and then ask it their questions. An
 *entry* is a row of SENTINEL MASTERS, REPLICAS or SENTINELS. `servers.each(reader)` returns a reader's result for each
 server by name, and adds the errors to `servers.gaps`; a rule with such an error cannot pass.
+
+A `ServerState` is what one Redis server says about itself: its `info`, `settings` and ACL. A `SentinelView` is what one
+Sentinel believes: its entries for the `master` and the `replicas`. The two may disagree. `Failover` narrows the
+replicas down in three steps: `reachable_replicas` and `best_replicas` for one Sentinel, and `candidates` for all.
 """
 
 from __future__ import annotations
@@ -76,6 +80,26 @@ class _Standing(NamedTuple):
     detached_ms: int
 
 
+def _read_sentinel_views(servers: Servers) -> dict[str, SentinelView]:
+    """Return what each Sentinel that answers knows of these servers' master.
+
+    Raise if no Sentinel answers, or else if the servers themselves could not all be read.
+    """
+    sentinels = servers.component.neighbour("sentinel")  # the component with the Sentinels of the same platform
+    if not sentinels.instances():
+        raise NotChecked("the platform file names no Sentinels", "add the entry `sentinel`")
+    # A platform with several masters calls them set-1, set-2 and so on.
+    watched_name = sentinels.service.value("master") or f"set-{servers.leader.ordinal + 1}"
+    ignoring_errors = replace(servers, gaps=[])  # a silent Sentinel is no gap here, because its own rules report it
+    with_address = [sentinel for sentinel in sentinels.instances() if sentinel.address]
+    views_by_sentinel = ignoring_errors.each(read_views, with_address)
+    if not views_by_sentinel:
+        raise ignoring_errors.gaps[0] if ignoring_errors.gaps else ConnectionError("no Sentinel runs")
+    if servers.gaps:  # a server has told its role, but its state could not be read
+        raise servers.gaps.pop()
+    return {name: by_master[watched_name] for name, by_master in views_by_sentinel.items()}
+
+
 class Failover:
     """One master with its replicas and its Sentinels, as far as they answer."""
 
@@ -85,25 +109,10 @@ class Failover:
         self._servers = servers
         self.master_name = servers.leader.name
         """The name of the real master."""
-        self.states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
-        sentinels = servers.component.neighbour("sentinel")
-        if not sentinels.instances():
-            raise NotChecked("the platform file names no Sentinels", "add the entry `sentinel`")
-        # A platform with several masters calls them set-1, set-2 and so on.
-        watched_name = sentinels.service.value("master") or f"set-{servers.leader.ordinal + 1}"
-        ignoring_errors = replace(servers, gaps=[])  # a silent Sentinel is no gap here, because its own rules report it
-        views_by_sentinel = ignoring_errors.each(
-            read_views, [sentinel for sentinel in sentinels.instances() if sentinel.address]
-        )
-        if not views_by_sentinel:
-            raise ignoring_errors.gaps[0] if ignoring_errors.gaps else ConnectionError("no Sentinel runs")
-        if servers.gaps:
-            raise servers.gaps.pop()
-        watching = {
-            name: by_master[watched_name]
-            for name, by_master in views_by_sentinel.items()
-            if by_master[watched_name].master
-        }
+        answering = [server for server, answer in servers.answers.items() if answer.role]
+        self.states = servers.each(read_state, answering)
+        """The state of each server that answers, by its name."""
+        watching = {name: view for name, view in _read_sentinel_views(servers).items() if view.master}
         self.views = {
             name: view for name, view in watching.items() if self.server_name_of(view.master) == self.master_name
         }
@@ -125,7 +134,8 @@ class Failover:
     def reachable_replicas(self, view: SentinelView) -> dict[str, Fields]:
         """Return the replicas to which a Sentinel can give orders, with its entry for each.
 
-        It has no entry for a replica with `replica-announced no`. That counts if a Sentinel is connected to it.
+        A Sentinel does not list a replica with `replica-announced no`. Such a replica counts, with an empty entry, if
+        any Sentinel is connected to it.
         """
         fresh = [each for each in view.replicas if is_reached(each) and int(each["info-refresh"]) <= _MAX_INFO_AGE_MS]
         reachable = {self.server_name_of(each): each for each in fresh}
@@ -142,16 +152,14 @@ class Failover:
             if not replica.priority:  # 0 forbids its promotion
                 continue
             if replica.detached_ms <= _MAX_DETACHED_TIMEOUTS * int(view.master["down-after-milliseconds"]):
-                ranks[name] = (
-                    replica.priority,
-                    replica.is_detached,
-                )  # the lowest priority wins, then an attached replica
+                # The lowest priority wins, and among equals an attached replica.
+                ranks[name] = (replica.priority, replica.is_detached)
         best = min(ranks.values(), default=None)
         return [name for name, rank in ranks.items() if rank == best]
 
     def _standing(self, name: str, entry: Fields) -> _Standing:
         """Prefer the server's own INFO to the Sentinel's entry, because a Sentinel rereads it before it chooses."""
-        if name not in self.states:
+        if name not in self.states:  # we could not read this server, so only the entry is left
             return _Standing(
                 is_detached=entry["master-link-status"] != "ok",
                 priority=int(entry["slave-priority"]),
@@ -191,28 +199,34 @@ class Failover:
         return {user: rights for user in users if (rights := server.missing_rights(user, self._sentinel_commands))}
 
     def commands_without_working_name(self, name: str) -> list[str]:
-        """Return the renamed or disabled commands for which a Sentinel has no name that works on a server."""
+        """Return the renamed or disabled commands for which a Sentinel has no name that works on a server.
+
+        If a server has `rename-command CONFIG xyz`, then every Sentinel must know that alias. We can check that only if
+        we can read the Sentinels' files. Otherwise, a disabled command is surely broken, and a renamed one NotChecked.
+        """
         if not (unavailable := self.states[name].renamed_or_disabled(self._sentinel_commands)):
             return []
         if renamings := self._read_renamings():
-            [server] = (server for server in self._servers.answers if server.name == name)
-            commands_and_aliases = {
-                (command, renaming.get(command, command)) for command in unavailable for renaming in renamings
-            }
-            # `ReadRealCommand` asks the server which command it runs under the alias that a Sentinel would send.
-            return sorted(
-                {
-                    command
-                    for command, alias in commands_and_aliases
-                    if self._servers.read(ReadRealCommand(alias), server) != command
-                }
-            )
+            return self._commands_with_wrong_alias(name, unavailable, renamings)
         if disabled := [each for each in unavailable if self.states[name].is_command_disabled(each)]:
             return disabled
         why = (
             f"the Sentinels need {' and '.join(unavailable)}, and only their files show whether they know the new name"
         )
         raise NotChecked(why, "look for `sentinel rename-command` in each Sentinel's file")
+
+    def _commands_with_wrong_alias(self, name: str, commands: list[str], renamings: list[dict[str, str]]) -> list[str]:
+        """Return the commands that some Sentinel would send under a name that does not mean them on this server."""
+        [server] = (server for server in self._servers.answers if server.name == name)
+        commands_and_aliases = {
+            (command, renaming.get(command, command)) for command in commands for renaming in renamings
+        }
+        wrong = set()
+        for command, alias in commands_and_aliases:
+            command_that_runs = self._servers.read(ReadRealCommand(alias), server)
+            if command_that_runs != command:
+                wrong.add(command)
+        return sorted(wrong)
 
     def _read_renamings(self) -> list[dict[str, str]]:
         """Return each Sentinel's names for the commands; nothing unless all of their files can be read."""
@@ -235,9 +249,10 @@ class Failover:
         """Return how many replicas a new master will have: its own, and those that the Sentinels can send to it."""
         others = {name for view in self.views.values() for name in self.reachable_replicas(view)} - {successor}
         new_master = self.states[successor]
-        return new_master.prompt_replica_count + sum(
-            name not in self.states or self._can_follow(name, new_master) for name in others
-        )
+        own_replica_count = new_master.prompt_replica_count
+        # A replica that we could not read is assumed to follow.
+        redirected = [name for name in others if name not in self.states or self._can_follow(name, new_master)]
+        return own_replica_count + len(redirected)
 
     def _can_follow(self, name: str, master: ServerState) -> bool:
         """Return whether the Sentinels can redirect a replica to a new master, and that master lets it copy."""

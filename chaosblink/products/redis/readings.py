@@ -1,7 +1,11 @@
 """Reads from a Redis server what the conformance rules judge. No key is touched.
 
-`read_state` fetches all replies at once, and the rules share that `ServerState`. Our account may lack the right for a
-command. That matters only when a rule needs its reply: it then gets `NotChecked`, with the ACL command that would help.
+A conformance rule checks, without a fault, whether the servers are set up to survive a failover. `read_state` fetches
+all replies of one server at once, and the rules share that `ServerState`. The other readers at the end of the file
+each fetch one more fact, such as the settings in the server's file.
+
+Our account may lack the right for a command. That matters only when a rule needs its reply: `ServerState` then raises
+`NotChecked`, with the ACL command that would help.
 """
 
 from __future__ import annotations
@@ -32,7 +36,7 @@ REPLICATION_COMMANDS = ("PSYNC ? -1", "REPLCONF ACK 0")
 _COMMAND_NAMES = tuple(each.split()[0] for each in (*PROMOTION_COMMANDS, ABORT_COMMAND, *REPLICATION_COMMANDS))
 """The names of the commands that a failover needs."""
 _NEEDED_RIGHTS = "+info +config|get +acl|list +acl|dryrun +command +client|list"
-"""All that the rules ask. CONFIG GET shows passwords."""
+"""The ACL rights that our account needs for all rules. Note that CONFIG GET shows passwords."""
 FAILOVER_SETTING_DEFAULTS = {
     "appendonly": "no",
     "min-replicas-to-write": "0",
@@ -49,7 +53,12 @@ class ServerState:
     """One server's reply to each command, or its refusal. The settings hold secrets."""
 
     replies: dict[str, Any]
-    """By command. `calls` has INFO commandstats, and `USER COMMAND` the result of ACL DRYRUN for those two."""
+    """Each reply, or the exception that stands for its refusal. There are three kinds of key:
+
+    - A command, such as `INFO` or `ACL LIST`.
+    - `calls`, for INFO commandstats.
+    - A user and a command, such as `replicator PSYNC ? -1`, for ACL DRYRUN. The reply is `OK` if the user may run it.
+    """
 
     def _reply(self, command: str) -> Any:
         if isinstance(reply := self.replies[command], Exception):
@@ -116,7 +125,7 @@ class ServerState:
 
     @property
     def prompt_replica_count(self) -> int:
-        """How many replicas follow it closely."""
+        """How many replicas are online and lag by at most a second."""
         replicas = [each for each in self.info.values() if isinstance(each, dict) and each.get("state") == "online"]
         return sum(each["lag"] <= 1 for each in replicas)
 
@@ -139,7 +148,10 @@ class ServerState:
         return [name for name in names if not descriptions[name]]
 
     def is_command_disabled(self, command_name: str) -> bool:
-        """Return whether a command is known to have no name. COMMAND LIST shows a renamed one under its old name."""
+        """Return whether a command is known to be disabled, and not just renamed.
+
+        COMMAND LIST leaves out a disabled command, but shows a renamed one under its old name.
+        """
         with suppress(NotChecked):
             return command_name.lower() not in self._reply("COMMAND LIST")
         return False
@@ -148,8 +160,15 @@ class ServerState:
         """Return the rights that a user lacks for these commands, as ACL SETUSER takes them."""
         if user not in self.restricted_users:
             return []
-        refused = [each.lower().split() for each in commands if self._reply(f"{user} {each}") != "OK"]  # ACL DRYRUN
-        return [f"+{words[0]}|{words[1]}" if words[0] in ("config", "client") else f"+{words[0]}" for words in refused]
+        refused = [command for command in commands if self._reply(f"{user} {command}") != "OK"]  # ACL DRYRUN
+        return [_acl_right_for(command) for command in refused]
+
+
+def _acl_right_for(command: str) -> str:
+    """Return the right that allows a command: `+psync` for `PSYNC ? -1`, and `+config|rewrite` for `CONFIG REWRITE`."""
+    name, *arguments = command.lower().split()
+    has_subcommands = name in ("config", "client")
+    return f"+{name}|{arguments[0]}" if has_subcommands else f"+{name}"
 
 
 def server_names(component: Server) -> str:
@@ -188,7 +207,8 @@ def read_state(servers: Redis, server: Instance) -> ServerState:
             if state.renamed_or_disabled(_COMMAND_NAMES):
                 fetch("COMMAND LIST", "COMMAND LIST")
         with suppress(NotChecked, KeyError):  # only a hardened server gets the costlier questions
-            if state.info.get("replica_announced") == 0 or state.restricted_users:
+            is_hidden_replica = state.info.get("replica_announced") == 0  # `replica-announced no`
+            if is_hidden_replica or state.restricted_users:
                 fetch("CLIENT LIST", "CLIENT LIST")
             for restricted_user, command in _rights_to_try(state):
                 fetch(f"{restricted_user} {command}", "ACL DRYRUN", restricted_user, *command.split())
@@ -208,7 +228,10 @@ def _rights_to_try(state: ServerState) -> list[tuple[str, str]]:
 
 
 def read_saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] | None:
-    """Return the failover settings as a server's file has them; None if that is unreadable, or includes others."""
+    """Return the failover settings in a server's configuration file; None if it is unreadable or has an `include`.
+
+    Synonyms are unified, so that `slave-priority` becomes `replica-priority`, and `primaryauth` becomes `masterauth`.
+    """
     pattern = "include|appendonly|min-|(replica|slave)-priority|(master|primary)(auth|user)"
     try:
         lines = grep_server_file(servers, server, file, pattern)
@@ -227,7 +250,10 @@ def grep_server_file(servers: Any, server: Instance, file: str, beginning: str) 
 
 @dataclass(frozen=True, repr=False)
 class ReadRealCommand:
-    """A reader for the command that a server runs under a name, which may be a secret; empty if it knows none."""
+    """Asks a server which command it runs under `name`, such as CONFIG after `rename-command CONFIG xyz`.
+
+    The answer is empty if it knows no such name. The name may be a secret, so this class has no `repr`.
+    """
 
     name: str
 
@@ -238,7 +264,10 @@ class ReadRealCommand:
 
 
 def read_run_ids_behind(servers: Redis, proxy: Instance) -> set[str] | str:
-    """Return the run ids of the servers behind a proxy, or else its error. It may rotate, so ask once per server."""
+    """Return the run ids of the servers that answer through a proxy, or the error's text if the connection fails.
+
+    The proxy may send each connection to another server, so we ask as many times as there are servers.
+    """
     try:
         replies = [servers.ask(proxy, Commands((("INFO", "server"),))) for _ in servers.instances()]
     except redis.ResponseError:

@@ -1,4 +1,7 @@
-"""All that our clients need to reach Vault and to log in."""
+"""Defines `VaultRoute`: all that our test clients need to reach Vault and to log in.
+
+It is built from the clients' `Spec`, whose `services` have each product's address, settings and files with secrets.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,10 @@ from chaosblink.instances import HOST_LIST_SETTING, Service, split_hosts
 
 @dataclass(frozen=True, slots=True)
 class VaultRoute(Route):
-    """How clients reach Vault; `host` is used in SNI, certificate check and Host header. One AppRole value per file.
+    """How clients reach Vault, and the files with their AppRole or token.
 
-    Without `ca_file`, clients use plain HTTP.
+    Clients connect to `address`, and use `host` for SNI, the certificate check and the Host header. Without `ca_file`,
+    they use plain HTTP.
     """
 
     name: ClassVar = "vault"
@@ -30,12 +34,13 @@ class VaultRoute(Route):
     """A token to use instead of the AppRole."""
     mount: str = "secret"
     curve: str = ""
-    """The curve of the key exchange; empty for a platform installed by others, which may accept only some."""
+    """The curve of the TLS key exchange. It is empty for the user's own servers, which may accept only some curves."""
     listed: bool = False
-    """Whether `address` is a list of hosts that a client searches; otherwise it uses all its addresses in turn."""
+    """Whether `address` lists hosts among which a client must search. Otherwise, it uses all addresses in turn."""
 
     def to_host(self, address: str, port: int) -> Self:
         """Return the route to one host or server, with the name that its certificate must have."""
+        # Each host of a list may have its own name. `certificate_name` finds that, and needs the route as a `Service`.
         as_service = Service(self.address, self.port, {HOST_LIST_SETTING: "yes"} if self.listed else {})
         host = dns_cache.certificate_name(as_service, address, port, self.host)
         return replace(self, address=address, port=port, host=host, listed=False)

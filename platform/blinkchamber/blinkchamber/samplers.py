@@ -1,6 +1,7 @@
 """Measures CPU and memory of each instance of a local platform, and the CPU of all other programs.
 
-During a round, the engine's observer calls `LocalSampler.sample` at intervals and records the `cpu` events.
+A local platform's servers (instances) are processes on this machine. The run is BlinkChaos itself, with its clients.
+During a fault experiment, the engine's observer calls `LocalSampler.sample` at intervals and records the `cpu` events.
 """
 
 from __future__ import annotations
@@ -52,10 +53,10 @@ class CpuSampler:
         """`sources` tells for each instance where its processes are found."""
         self._namespaces = {_inode(source.netns): name for name, source in sources.items() if source.netns}
         self._directories = {f"{source.directory}/": name for name, source in sources.items() if source.directory}
-        self._instance_by_process: dict[
-            tuple[int, int], str | None
-        ] = {}  # the instance of each process, by pid and start time
-        self._last_sample: dict[str, tuple[int, float]] = {}  # each instance's last sample: when, and its CPU seconds
+        self._instance_by_process: dict[tuple[int, int], str | None] = {}
+        """The instance of each process, by its pid and start time."""
+        self._last_sample: dict[str, tuple[int, float]] = {}
+        """For each instance, the time of its last sample (ns), and its CPU seconds until then."""
 
     def sample(self, processes: Mapping[int, Process], pids_by_instance: Mapping[str, list[int]]) -> list[Event]:
         """Return a `cpu` event per instance, none for its first sample, which is the baseline."""
@@ -140,19 +141,8 @@ class OthersSampler:
         now = time.monotonic_ns()
         machine_s = machine.cpu_seconds_since_boot(*COUNTED_STAT_FIELDS)
         server_pids = {pid for pids in pids_by_instance.values() for pid in pids}
-        known_s = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in pids_by_instance.items()}
-        known_s["run"] = sum(
-            process.cpu_s
-            for process in processes.values()
-            if process.pid not in server_pids and self._is_of_run(process, processes)
-        )
-        known_s["kernel"] = sum(process.cpu_s for process in processes.values() if process.kernel)
-        # A process that ends adds its CPU time to its parent's. If the parent has ended too, that time is lost.
-        orphaned_s = sum(
-            process.cpu_s
-            for process in self._previous_servers
-            if process.pid not in server_pids and process.parent not in server_pids
-        )
+        known_s = self._known_cpu_s(processes, pids_by_instance, server_pids)
+        orphaned_s = self._orphaned_cpu_s(server_pids)
 
         previous = self._previous
         self._previous = _Reading(now, machine_s, known_s)
@@ -163,11 +153,32 @@ class OthersSampler:
         if orphaned_s > MAX_LOST_CPU_S or any(used_s[name] < -CLOCK_TICK_S for name in pids_by_instance):
             return []  # an instance's counters vanished with its processes, and its work would count as others'
         others_s = machine_s - previous.machine_s - sum(max(0.0, each) for each in used_s.values())
-        return [
-            Event(
-                now, "cpu", {"instance": OTHER_PROGRAMS, "rss": 0, **machine.cpu_usage(others_s, now - previous.at_ns)}
-            )
-        ]
+        usage = machine.cpu_usage(others_s, now - previous.at_ns)
+        return [Event(now, "cpu", {"instance": OTHER_PROGRAMS, "rss": 0, **usage})]
+
+    def _known_cpu_s(
+        self, processes: Mapping[int, Process], pids_by_instance: Mapping[str, list[int]], server_pids: set[int]
+    ) -> dict[str, float]:
+        """Return the CPU seconds so far of each instance, of the `run`, and of the `kernel`."""
+        known_s = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in pids_by_instance.items()}
+        known_s["run"] = sum(
+            process.cpu_s
+            for process in processes.values()
+            if process.pid not in server_pids and self._is_of_run(process, processes)
+        )
+        known_s["kernel"] = sum(process.cpu_s for process in processes.values() if process.kernel)
+        return known_s
+
+    def _orphaned_cpu_s(self, server_pids: set[int]) -> float:
+        """Return the CPU seconds that have vanished from the servers' counters since the last sample.
+
+        A process that ends adds its CPU time to its parent's. If the parent has ended too, that time is lost.
+        """
+        return sum(
+            process.cpu_s
+            for process in self._previous_servers
+            if process.pid not in server_pids and process.parent not in server_pids
+        )
 
     def _is_of_run(self, process: Process, processes: Mapping[int, Process]) -> bool:
         ancestor: Process | None = process

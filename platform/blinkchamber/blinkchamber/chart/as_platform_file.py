@@ -42,12 +42,16 @@ def platform_file_of(target: Target) -> str:
 
 
 def component_entry(target: Target, component: str) -> Entry:
-    """Return a component's entry: its servers, the settings of its clients, and where their account is."""
+    """Return a component's entry: its servers, the settings of its clients, and where their account is.
+
+    A `Service` is how our test clients reach a component: its address, their settings, and their account's files.
+    """
     entry_format = components.entry_class(component)  # says which keys an entry of this component takes
     service = target.services().get(component, Service())
+    # Only identity takes `issuer`, and only Redis `master`. The last line keeps the keys that this entry takes.
     settings = {"issuer": f"https://{service.value('host')}", "master": "set-1", **service.settings}
     if "hand_over" in settings and not in_cluster(target):  # only a cluster's agents send a signal
-        leader = "redis@1" if component == "redis" else component
+        leader = "redis@1" if component == "redis" else component  # `@1` selects the first set
         settings["hand_over"] = shlex.join(["chaosblink", "switchover", "--name", target.name, leader])
     allowed_keys = list(entry_format.settings)
     if entry_format.has_data:  # a store, which also says what the test clients may do to its data
@@ -58,10 +62,11 @@ def component_entry(target: Target, component: str) -> Entry:
     else:
         location = _location_of_processes(target, component, account_files)
     if entry_format.has_service and not in_cluster(target):
-        first_edge = service.address.partition(",")[0]
+        first_edge = service.address.partition(",")[0]  # the address lists every edge proxy
         location["service"] = authority(first_edge, service.port)  # HOST:PORT
     if component == "postgresql" and "backup" in target.components():
-        location["unlisted"] = 1  # the backup server's standby is never promoted
+        # `unlisted` counts the standbys that the entry leaves out. That of the backup server is never promoted.
+        location["unlisted"] = 1
     return location | {key: settings[key] for key in allowed_keys if key in settings}
 
 
@@ -114,6 +119,7 @@ def _facts_without_key(target: Target, component: str) -> Iterator[str]:
     if further := [each for each in target.instances(component) if each not in _servers_in_entry(target, component)]:
         yield f"further sets: {_names_and_addresses(further)}"
     yield from (f"{name}: {file}" for name, file in service.files.items() if name not in _account_keys(component))
+    # The platform's promises, with the bounds that apply to this kind of target (local or in a cluster).
     for promise in (each.on(target.kind) for each in target.promises() if each.component == component):
         is_time_limit = promise.checker in ("outage", "redundancy")  # their bounds are in milliseconds
         if is_time_limit and promise.bound:

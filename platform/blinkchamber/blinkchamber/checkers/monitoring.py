@@ -1,7 +1,9 @@
 """Checks that the platform's monitoring sends the right alert, once and in time, and that metrics stay in bounds.
 
 A round is one injection of a fault. At its end it stores Prometheus' samples and the alerts that reached our webhook
-receiver. `@checks` names the recorded files that a checker needs.
+receiver. `@checks` names the recorded files that a checker needs. These checkers read three kinds of event from
+METRICS: `alert`, `sample`, and one `monitoring` event. That one is from when the samples were read, and says whether
+monitoring is `deployed`, and `why` there is no data.
 """
 
 from __future__ import annotations
@@ -52,14 +54,17 @@ def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding
         return Finding.of("fail", None, Fact(_What.NO_ALERT, detail=wanted))
     took = ns_to_ms(firing[0].at - hit_at)
     others = [f"{event.data['alert']} {event.data['status']}" for event in arrived if event not in alerts]
-    mistakes = [
-        (Fact(_What.ALERT_REPEATED, count=len(firing), detail=wanted), len(firing) > 1),
-        (Fact(_What.OTHER_ALERTS, ids=others), bool(others)),
-        (Fact(_What.ALERT_UNRESOLVED, detail=wanted), alerts[-1].data["status"] != "resolved"),
-        (Fact(_What.ALERT_LATE, ms=took, limit_ms=bound, detail=wanted), took > bound),
-    ]
-    if wrong := [fact for fact, happened in mistakes if happened]:
-        return Finding.of("fail", took, *wrong)
+    mistakes = []
+    if len(firing) > 1:
+        mistakes.append(Fact(_What.ALERT_REPEATED, count=len(firing), detail=wanted))
+    if others:
+        mistakes.append(Fact(_What.OTHER_ALERTS, ids=others))
+    if alerts[-1].data["status"] != "resolved":
+        mistakes.append(Fact(_What.ALERT_UNRESOLVED, detail=wanted))
+    if took > bound:
+        mistakes.append(Fact(_What.ALERT_LATE, ms=took, limit_ms=bound, detail=wanted))
+    if mistakes:
+        return Finding.of("fail", took, *mistakes)
     return Finding("pass", took, f"{wanted} reached the receiver after {took:g} ms and was resolved")
 
 

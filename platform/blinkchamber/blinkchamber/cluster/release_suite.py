@@ -123,9 +123,8 @@ def allow_chaos(api: Api, image: str, cluster_options: str, nightly_schedule: st
 def disallow_chaos(api: Api, progress: Progress) -> None:
     """Remove agents, accounts, roles and labels, also those left by a conformance run whose terminal was closed."""
     # Only the objects' names matter for the removal, so the variables are placeholders.
-    objects = render_template("release", image="none", certificate="none", nodes=["none"]) + render_template(
-        "conformance", image="none"
-    )
+    objects = render_template("release", image="none", certificate="none", nodes=["none"])
+    objects += render_template("conformance", image="none")
     objects.append({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": metadata_in_suite("chaosblink-nightly")})
     allowing.disallow(api, progress, objects, platform_namespaces(api))
 
@@ -166,11 +165,11 @@ class ReleaseJob(Job):
         worker_count: int = 0,
         share_node_with: str = "",
     ) -> None:
-        """Create the Job, which runs `chaosblink` with these `arguments`. Empty or 0 means none for all options.
+        """Create the Job, which runs `chaosblink` with these `arguments`. For each option, empty or 0 means none.
 
         `folder` names the run's folder on the suite's volume. The node driver is the process on a kind cluster's host
         that breaks whole nodes. `worker_count` is the number of the run's Locust pods, and `share_node_with` the name
-        of a Job.
+        of a Job on whose node this one is to run.
         """
         name = f"chaosblink-{arguments[0]}-{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
         deployed = values.read_deployed(api)

@@ -108,9 +108,9 @@ def uninstall(context: str, progress: Progress, within_s: int = 180) -> None:
     Vault's chart has a webhook, which would refuse the next installation's pods in the namespace `identity`.
     """
     api = api_for_context(context)
-    revisions = api.ask("list Helm's releases", f"{CORE}/secrets", labelSelector=f"owner=helm,{RELEASE_SELECTOR}")[
-        "items"
-    ]
+    # Helm stores each revision of a release as a Secret.
+    selector = f"owner=helm,{RELEASE_SELECTOR}"
+    revisions = api.ask("list Helm's releases", f"{CORE}/secrets", labelSelector=selector)["items"]
     installed = {(each["metadata"]["namespace"], each["metadata"]["labels"]["name"]) for each in revisions}
     for product in pinned_releases():
         if (product["namespace"], product["name"]) not in installed or "shared" in product:

@@ -1,7 +1,11 @@
 """ZITADEL or its stand-in as the chart runs it, behind the edge.
 
 Identity is the login service, and the edge is the HAProxy in front of it. The stand-in is our own small program with
-ZITADEL's API.
+ZITADEL's API. The chart's values under `zitadel` give three cases:
+
+1. `enabled` without a `program`: our chart runs the stand-in (`is_stand_in`).
+2. `enabled` with a `program`: our chart runs ZITADEL itself (`runs_real_zitadel`).
+3. Not `enabled`: our chart runs neither, as when ZITADEL comes from its own chart. Both functions return False.
 
 `groups` says how a local platform starts the instances, and `variables` are for their start script.
 """

@@ -1,8 +1,12 @@
 """Guesses the entries of a platform file from the pods in a cluster, as `describe` does, and applies corrections.
 
-A platform file is the YAML that describes the servers to test, with one entry for each product. The user's
-`corrections` have the same form, but may be incomplete, and None removes a key. A `PodGroup` is the pods of one product
-that were found, and its `kind` is that product's key.
+`chaosblink run --chart` uses this after it has installed the user's chart. A platform file is the YAML that describes
+the servers to test, with one entry for each product. The user's `corrections` have the same form, but may be
+incomplete, and None removes a key. A `PodGroup` is the pods of one product that were found, and its `kind` is that
+product's key.
+
+For example, the guess {"redis": {"selector": "app=a", "port": 7000}} with the correction {"redis": {"port": None}}
+gives {"redis": {"selector": "app=a"}}.
 """
 
 from __future__ import annotations
@@ -36,7 +40,7 @@ class EntryGuesser:
         guesses, left_out = self._guess_entries(user_entries)
         for product, guess in guesses.items():
             if "secret" in user_entries.get(product, {}):
-                guess.pop("keys", None)  # they are those of the Secret that we had guessed
+                guess.pop("keys", None)  # these name the keys of the guessed Secret, which the user has replaced
         content = with_corrections(guesses, corrections)
         for product in user_entries:
             if product in content:  # the user may have written an entry for which we had no guess
@@ -51,14 +55,15 @@ class EntryGuesser:
         discovered = self._discover(user_entries)
         guesses: Json = {}
         left_out: dict[str, str] = {}
-        # If a product has several groups of pods, prefer one without a reason to omit it.
-        candidates = sorted(with_reasons_to_omit(discovered), key=lambda candidate: bool(candidate[1]))
+        # Each group comes with a reason why it cannot be tested, or with "". If a product has several groups, the
+        # first one wins, so those without a reason go first.
+        candidates = sorted(with_reasons_to_omit(discovered), key=lambda group_and_why: bool(group_and_why[1]))
         for group, why_omitted in candidates:
             if group.kind in guesses:
                 continue
             is_pooler = group not in discovered  # `with_reasons_to_omit` adds the groups' connection poolers
             if why_omitted and is_pooler and not user_entries.get(group.kind):
-                continue
+                continue  # an untestable pooler that the user has not asked for gets neither an entry nor a reason
             guesses[group.kind] = _proposed_entry(group)
             if why_omitted and group.kind not in user_entries:
                 left_out[group.kind] = why_omitted
@@ -87,13 +92,17 @@ class EntryGuesser:
 
 
 def _proposed_entry(group: PodGroup) -> Json:
-    """Return what `describe` proposes, without a missing Secret for servers that may need no account."""
+    """Return the entry that `chaosblink describe` proposes, without a Secret that neither exists nor is needed.
+
+    If `describe` finds no account, it proposes the Secret `chaosblink-KIND` for the user to create.
+    """
     entry = proposed_entry(group)
-    secret = f"chaosblink-{group.kind}"
-    is_needless = not components.entry_class(group.kind).needs_account and secret not in (
-        group.in_namespace.secrets or ()
-    )
-    return {key: value for key, value in entry.items() if not (is_needless and (key, value) == ("secret", secret))}
+    secret_to_create = f"chaosblink-{group.kind}"
+    needs_account = components.entry_class(group.kind).needs_account
+    is_needless = not needs_account and secret_to_create not in (group.in_namespace.secrets or ())
+    if is_needless and entry.get("secret") == secret_to_create:
+        del entry["secret"]
+    return entry
 
 
 def with_corrections(guess: Json, correction: Json) -> Json:

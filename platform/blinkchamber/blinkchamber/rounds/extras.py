@@ -78,6 +78,7 @@ class PlatformExtras(Extras):
 
     def background(self) -> list[str]:
         """Return the components whose roles are watched only while they are under fault."""
+        # A server with the key `part` belongs to an optional part of the platform.
         optional = [name for name, server in self.target.settings.get("servers", {}).items() if server.get("part")]
         return ["edge", "eventrelay", *optional]
 

@@ -1,8 +1,10 @@
 """Stores the conformance tests' verdicts in a run's folder, and hands those of a cluster on to its next chaos run.
 
 In a cluster, `conformance` and `procedures` need other accounts than a chaos run, so each is a command with a folder
-of its own. A symbolic link remembers the latest one for `run --include`. `name` is the platform's, and a verdict's
-`promise` is the id of its test.
+of its own. Such a command calls `remember_latest`, which points a symbolic link at its folder. `run --include` later
+finds those folders with `latest`, and adds their results to its own folder with `move_into`.
+
+`name` is the platform's name. A verdict is one test's result, and its `promise` is the id of that test.
 """
 
 from __future__ import annotations
