@@ -2,7 +2,8 @@
 
 This process drops or changes some of them, such as `PGHOST`, because they would redirect our own clients. The Chaos
 Toolkit runs as our child, so it lacks them too. We pass each to it under another name, its *carrier*, and wrap each
-command in a shell that exports the original name again.
+command in a shell that exports the original name again: `sh -c 'export PGHOST="$CARRIER"; exec "$@"' sh psql`.
+`CALLERS_ENVIRONMENT` is the environment as the user's shell gave it to us.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ def _carrier_names() -> dict[str, str]:
     carriers = {}
     for name, value in CALLERS_ENVIRONMENT.items():
         if os.environ.get(name) != value and _CARRIABLE.fullmatch(name):
-            # Our control keeps the values with the first prefix out of the logs.
+            # Inside the toolkit, our code keeps the value of a secret carrier out of the logs.
             prefix = CARRIED_SECRET_PREFIX if SECRET_NAME.search(name) else CARRIED_PREFIX
             carriers[name] = f"{prefix}{name}"
     return carriers
@@ -39,7 +40,7 @@ def with_shell_variables_restored(node: Any) -> Any:
     """Return an experiment whose commands (`type: process`) start in a shell that exports the caller's variables.
 
     Without `PGHOST` or `VAULT_ADDR`, a user's `psql` or `vault` would silently talk to another server, and the toolkit
-    cannot give a command an environment of its own.
+    cannot give a command an environment of its own. `node` is the experiment's JSON, or any part of it.
     """
     if isinstance(node, list):
         return [with_shell_variables_restored(each) for each in node]
@@ -49,6 +50,11 @@ def with_shell_variables_restored(node: Any) -> Any:
         return {
             name: value if name == "arguments" else with_shell_variables_restored(value) for name, value in node.items()
         }
+    return _wrapped_in_shell(node)
+
+
+def _wrapped_in_shell(node: dict[str, Any]) -> dict[str, Any]:
+    """Return a `process` provider that exports the caller's variables, and then runs the command of this one."""
     exports = "".join(f'export {name}="${carrier}"; ' for name, carrier in _carrier_names().items())
     # The toolkit takes a command's arguments as one text for a shell, as a mapping of options, or as a list.
     arguments = node.get("arguments") or []

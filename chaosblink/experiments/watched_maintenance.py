@@ -1,7 +1,9 @@
 """The experiment of `chaosblink watch`, in which the user's own maintenance takes the place of the fault.
 
-It has no file. Its content and its bounds follow from the platform's settings, which are usually in the user's platform
-file (`parts`). The package `chaosblink.maintenance` carries it out. The component SERVERS_KEY is the whole platform.
+Other experiments are read from a file. This one is built here, and the package `chaosblink.maintenance` carries it out.
+Its bounds are `back_within`, the longest accepted outage, and `redundant_within`, the time until the servers are
+redundant again. They are usually in the user's platform file, which describes their servers (`parts` are its entries).
+The component SERVERS_KEY is the whole platform.
 """
 
 from __future__ import annotations
@@ -41,14 +43,17 @@ def experiment_if_named(options: Options, parts: Parts | None) -> Maintenance | 
     """Return the experiment if the options name it; PlatformError if they ask for more than its one round."""
     if NAME not in options.experiments:
         return None
-    if not (os.environ.get(MAILBOX_VARIABLE) or names.in_pod()):  # in a cluster, `watch` waits outside the pod
+    # `watch` sets that variable for the run. In a cluster, it waits outside the run's pod instead.
+    started_by_watch = os.environ.get(MAILBOX_VARIABLE) or names.in_pod()
+    if not started_by_watch:
         raise PlatformError(f"{NAME} needs your command: use `chaosblink watch -- COMMAND`")
     if options.confirm or options.find_load or (options.rounds or 1) > 1 or len(options.experiments) > 1:
         raise PlatformError("a maintenance is watched only once: leave out --rounds, --confirm and --find-load")
     platform_settings = platform_settings_for(parts)
     parsed = experiment_file.from_content(Path(NAME), _content(platform_settings))
+    maintenance = Maintenance(**{each.name: getattr(parsed, each.name) for each in fields(parsed)})  # as our subclass
     return replace(
-        Maintenance(**{each.name: getattr(parsed, each.name) for each in fields(parsed)}),
+        maintenance,
         name_as_typed=NAME,
         set_number=1,  # no replica set is chosen for a fault, so the plan need not draw one
         back_within_s=longest_bounds(platform_settings).back_within,

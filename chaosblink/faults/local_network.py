@@ -3,9 +3,11 @@
 This is the local implementation of `verbs.Network`. A fault calls one of the `plan_` methods, then `apply`, and then
 the `prove_` methods, which add to `evidence`. Times are from `time.monotonic_ns()`.
 
-The target (the running platform) makes a full partition itself. Any other rules are loaded by firewall.sh in the
-server's network namespace: `cut_off` loads them, `dropped` prints their counter, `mend` removes them, and `traces`
-prints those that remain.
+There are two cases, and most methods branch on them:
+
+1. A full partition. The target (the running platform) makes it itself, with `isolate` and `rejoin`.
+2. Rules that drop or delay only some packets. We run shell functions of firewall.sh in the server's network namespace:
+   `cut_off` loads the rules, `dropped` prints their counter, `mend` removes them, and `traces` prints any that remain.
 """
 
 from __future__ import annotations
@@ -55,13 +57,17 @@ class LocalNetwork:
         self.victim = victim
         self.instance = instance
         self.evidence = victim.life
+        """This victim's part of the fault's JSON record. At first, it only identifies the victim's process."""
         self._is_partition = Leftover.PARTITION in fault.leaves
         self._table_suffix = fault.name.replace("-", "_")  # ends the name of the fault's nft table
         self._plan: dict[str, Any] = {}
         """For a partition, the arguments of the target's `isolate`; otherwise the variables of firewall.sh."""
 
     def plan_partition(self, inbound: bool, outbound: bool, clients: bool) -> None:
-        """Plan to drop all packets, and note the peers that the victim reaches now and will lose."""
+        """Plan to drop all packets, and note the peers that the victim reaches now and will lose.
+
+        `inbound` and `outbound` choose the directions. With `clients`, the run's clients are cut off too.
+        """
         self._plan = {"inbound": inbound, "outbound": outbound, "clients": clients}
         self.evidence["unreachable"] = list(self._target.answering_peers(self.instance))
 

@@ -1,6 +1,7 @@
 """Pause: freeze every process of a server with SIGSTOP, like a long garbage collection or a stalled machine.
 
-The engine calls `hit`, and later undoes the states in `leaves`. `traits` describe the fault to the rest of the engine.
+The engine calls `hit` for each victim, and later undoes the states that the fault `leaves` behind. `traits` describe
+the fault to the rest of the engine, which thus need not know any fault by name.
 """
 
 from __future__ import annotations
@@ -19,17 +20,20 @@ class Pause(ServerFault):
     name = "pause"
     leaves = (Leftover.FROZEN,)
     traits = Traits(
+        # What it does to a victim:
         removes="server",
-        sudden=True,
-        hangs=True,
-        freezes=True,
-        done="frozen",
+        sudden=True,  # a leader has no time to hand over
+        hangs=True,  # its connections stay open, without answers
+        freezes=True,  # its processes resume when the fault ends
+        # How generated experiments use it:
+        done="frozen",  # the word for a victim's state
         way="freeze",  # the word for it in experiments' names
         staged={},  # experiments that act at a stage of the failover may use it, without arguments
-        cards=(Card(place=2),),  # its use in a series of random faults
-        builds_on=("pause",),
-        basic=True,
-        by_agents=True,
+        cards=(Card(place=2),),  # its place in the deck from which random series of faults are drawn
+        # What it needs:
+        builds_on=("pause",),  # what a server outside a cluster must allow
+        basic=True,  # any consent of the user to faults on their servers covers it
+        by_agents=True,  # in a cluster, our privileged pod on the victim's node injects it
     )
 
     def hit(self, servers: Servers) -> Span:

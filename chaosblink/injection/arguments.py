@@ -1,5 +1,7 @@
 """Sets up the modules with our Chaos Toolkit actions and probes, whose arguments are converted at each call.
 
+Such a module ends by calling `add_activities` and then `convert_calls`, each with its `globals()`.
+
 A value from `--var`, from the environment or in quotes arrives as text. It is converted to the type in the function's
 signature. An argument is a duration if its name says so: `ttl`, `within`, `seconds` or `*_s`, and `ms` or `*_ms`.
 """
@@ -87,9 +89,9 @@ def _convert_value(annotation: Any, name: str, value: Any) -> Any:
     origin = get_origin(annotation) or annotation  # `list` for `list[int]`
     type_arguments = [each for each in get_args(annotation) if each is not NoneType]  # `[int]` for `list[int]`
     if origin in (Union, UnionType):  # only `X | None` says which type is meant
-        return (
-            _convert_value(type_arguments[0], name, value) if len(type_arguments) == 1 and value is not None else value
-        )
+        if len(type_arguments) != 1 or value is None:
+            return value
+        return _convert_value(type_arguments[0], name, value)
     if origin is Literal:
         choices = {str(each): each for each in type_arguments}
         if str(value) not in choices:

@@ -56,7 +56,11 @@ class JudgedRound:
 
 
 def judge_round(recorded: Round, promises: Sequence[Promise], settings_limits: SettingsLimits) -> JudgedRound:
-    """Judge one round by each of these promises."""
+    """Judge one round by each of these promises.
+
+    If our recording is whole, the checker's finding stands, and we note any blind spot: our clients stalled, or sent
+    too little load. If the recording is damaged, only a failure that it still proves stands, and the rest is unknown.
+    """
     findings: dict[str, Finding] = {}
     blind_spots: dict[str, str] = {}
     load_shortfall = load_shortfall_if_readable(recorded)
@@ -90,14 +94,20 @@ def load_shortfall_if_readable(recorded: Round) -> str:
 
 
 def _rests_on_load(promise: Promise, finding: Finding) -> bool:
-    """Return whether a finding is a good time under too little load, or the objection to that load."""
+    """Return whether the full load might have changed a finding.
+
+    That is so if a time was within its bound, or if the finding's only complaint is that too little load was sent.
+    """
     if finding.verdict == "pass":
         return get_checker(promise.checker).TIMING
     return [fact.what for fact in finding.facts] == [What.TOO_LITTLE_LOAD]
 
 
 def judge_promise(recorded: Round, promise: Promise, settings_limits: SettingsLimits) -> Finding:
-    """Apply a promise's checker to a round, and then the rules that may excuse a failure."""
+    """Apply a promise's checker to a round, and then the rules that may excuse a failure.
+
+    Most rules get `check`, so that they can ask the checker again about an altered round or another bound.
+    """
 
     def check(other: Round, bound: float | None = promise.bound) -> Finding:
         return _call_checker(other, promise, bound)
@@ -105,6 +115,7 @@ def judge_promise(recorded: Round, promise: Promise, settings_limits: SettingsLi
     if why_ended_early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {why_ended_early}")
     finding = check(recorded)
+    # Two causes replace the finding: a maintenance has hidden a store, or an application refused our login or rate.
     if out_of_sight_finding := out_of_sight.finding_if_out_of_sight(recorded, promise, finding):
         return out_of_sight_finding
     if refusal_finding := client_errors.excuse_refused_requests(recorded, finding, check):
@@ -116,7 +127,7 @@ def judge_promise(recorded: Round, promise: Promise, settings_limits: SettingsLi
     if is_late:
         finding = replace(finding, only_late=kept_with_unlimited_time(recorded, promise, check))
         if why := _why_late_on_any_machine(recorded, promise, finding, settings_limits):
-            return finding.plus(why)
+            return finding.plus(why)  # nothing below may excuse it
 
     if not recorded.rules.slow_stretches:  # older releases measured the machine's speed only before the fault
         return speed_before_fault.excuse_slow_machine(recorded, promise, finding, check) if is_late else finding
@@ -143,18 +154,16 @@ def _call_checker(recorded: Round, promise: Promise, bound: float | None) -> Fin
 
 def _effective_bound(recorded: Round, promise: Promise) -> float | None:
     """Return a promise's bound. A promise about time that states none gets the one that the live settings allow."""
-    return (
-        configured_outage_ms(recorded)
-        if promise.bound is None and get_checker(promise.checker).TIMING
-        else promise.bound
-    )
+    if promise.bound is None and get_checker(promise.checker).TIMING:
+        return configured_outage_ms(recorded)
+    return promise.bound
 
 
 def _why_late_on_any_machine(
     recorded: Round, promise: Promise, late: Finding, settings_limits: SettingsLimits
 ) -> Fact | str | None:
     """Return why a time would be late on any machine; None if a faster machine might have kept the bound."""
-    # 1. The servers' live settings allow a longer outage than they may.
+    # 1. The outage that follows from the servers' live settings is above the limit for such settings.
     configured = configured_outage_ms(recorded)
     if (configured or 0) > settings_limits.get(recorded.component, inf):
         return Fact(What.SETTINGS_ALLOW, ms=configured)

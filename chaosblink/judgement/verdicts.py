@@ -5,7 +5,10 @@ results of conformance tests and of the user's own tests join them. Once a failu
 cannot remove it.
 
 A run keeps a copy of its *own* promises. The user may *ask* for others with `report --promises`. The failures that
-these judge differently are then *overruled*, and stored in a file of their own.
+these judge differently are then *overruled*, and stored in a file of their own. For example, an outage of 9 s breaks
+the run's own bound of 8 s, but passes an asked bound of 10 s: verdicts.json gets the pass, and that file the failure.
+
+`judge` only computes the verdicts. `write_verdicts` also applies these two rules, and stores the result.
 """
 
 from __future__ import annotations
@@ -66,7 +69,7 @@ def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | 
     conformance_verdicts = _conformance_verdicts(run)
     test_verdicts = [_verdict_of_own_test(test, verdicts) for test in own_tests.read(run)]
     verdicts += conformance_verdicts + test_verdicts
-    if why := recorded.plan.get("stopped"):
+    if why := recorded.plan.get("stopped"):  # a slow machine has stopped the run early
         sentence = "This machine can carry the platform"
         verdicts.append(Verdict.without_figures("", MACHINE_CARRIES_ID, sentence, NOT_TIMED, str(why)))
     if not verdicts:
@@ -90,7 +93,11 @@ def raise_if_evidence_lost(run: Path) -> None:
 
 
 def _verdict_of_own_test(test: own_tests.Result, promise_verdicts: list[Verdict]) -> Verdict:
-    """Return the verdict on one of the user's tests. One that only repeats a promise shares that promise's fate."""
+    """Return the verdict on one of the user's tests.
+
+    A test that `follows_promises` only asserted that its experiment kept its promises. Those may be judged differently
+    today, so its recorded result stands only while one of them still has that result.
+    """
     verdict = Verdict.without_figures(test.experiment, test.name, f"{test.name} passes", test.result, test.message)
     verdict = replace(verdict, component=OWN_TESTS_LABEL, seconds=test.seconds)
     if not test.follows_promises:

@@ -2,6 +2,12 @@
 
 Each output stream passes through a `tee`, which gives us a copy. That `tee` outlives us, so that even our death does
 not break the command's pipe. Nothing here signals the command, because an interrupted upgrade could do harm.
+
+    command -> pipe or pseudo-terminal -> tee -> the user's stdout or stderr
+                                           `--> our copy -> LineFilter -> Transcript
+
+`chaosblink watch` calls this. The round, which measures the clients meanwhile, runs in another process. It gets the
+lines through the *mailbox*, a folder into which the `Transcript` writes. A `LineFilter` turns raw bytes into lines.
 """
 
 from __future__ import annotations
@@ -56,7 +62,7 @@ def run_and_transcribe(words: Sequence[str], folder: Path, on_start: Callable[[]
         except OSError as error:
             return Ending(f"could not be started: {error.strerror}", time.monotonic_ns())
         on_start()
-        ended_ns = 0
+        ended_ns = 0  # stays 0 if sending fails
         try:
             with suppress(OSError):  # our disk may be full
                 ended_ns = _send_output(process, folder, {tap.copy: LineFilter() for tap in taps})
@@ -95,7 +101,8 @@ def _start(
 def _send_output(process: subprocess.Popen[bytes], folder: Path, filters: dict[int, LineFilter]) -> int:
     """Send the command's lines to the round, and return when it ended (ns). `filters` are by descriptor."""
     transcript = Transcript(folder)
-    ended_ns = 0
+    ended_ns = 0  # 0 while the command runs
+    # After its end, go on while a stream is still open, for LAST_OUTPUT_S at most.
     while not ended_ns or (filters and time.monotonic_ns() < ended_ns + LAST_OUTPUT_S * 1e9):
         readable, _, _ = select.select(list(filters), [], [], 0.1)
         for copy in readable:

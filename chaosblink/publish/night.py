@@ -4,6 +4,9 @@ A night runs several jobs, called parts. From their results, it answers question
 release?". A part may have a chaos run in its folder `report`. The signer must waive each promise (a bound on the
 platform) that such a run broke, and each of the night's own rules that a part did not meet. A decision's scope lists
 what was tested. The engine does not import `nightly`, so this module has its own small records.
+
+`sign` judges each part again, checks the waivers, and merges the parts' scopes. It writes the decision onto the page in
+a temporary copy, and `signing.seal` then signs that copy and brings the result into the night's folder.
 """
 
 from __future__ import annotations
@@ -53,7 +56,11 @@ class _PartResult:
     """What `evidence_digests` returned when it was judged."""
 
     def unmet_rules(self, has_failing_promise: bool) -> dict[str, str]:
-        """Return the reason for each rule that it did not meet. Release 0.5.0 stored only the part's word."""
+        """Return the reason for each rule that it did not meet.
+
+        Release 0.5.0 stored no `unmet`. If such a part did not pass although it broke no promise, we take it that its
+        commands failed.
+        """
         if self.unmet or self.word == "PASSED" or has_failing_promise:
             return self.unmet
         return {_STEPS_PASS: self.word}

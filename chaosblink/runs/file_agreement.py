@@ -43,13 +43,13 @@ def lasting_troubles(target: FileTarget, component: str, within: float) -> list[
     servers = components.for_target(target, component)
     began = time.monotonic()
     troubles_with_a_remedy = servers.advice().remedies  # the user must act, so they are permanent
-    permanent_pattern = "|".join(
-        [_MISCONFIGURED, *troubles_with_a_remedy, *([] if in_cluster(target) else [NOT_STARTED])]
-    )
+    permanent_pattern = "|".join([_MISCONFIGURED, *troubles_with_a_remedy])
+    if not in_cluster(target):
+        permanent_pattern += f"|{NOT_STARTED}"
     current: list[str] = []
 
     def is_permanent(trouble: str) -> bool:
-        if in_cluster(target) and re.search(NOT_STARTED, trouble):
+        if in_cluster(target) and re.search(NOT_STARTED, trouble):  # its pod may be starting
             return False
         return bool(re.search(permanent_pattern, trouble, re.IGNORECASE))
 
@@ -110,7 +110,7 @@ def _dies_with(target: HostsTarget, instance: Instance, host: str, port: int) ->
     """Return whether this address of the service dies with the server. Other addresses may move to the next leader."""
     if host == "localhost":
         host = "127.0.0.1"
-    server = target.server(instance)
+    server = target.server(instance)  # a container, or a process on a machine
     own_names = {instance.address, server.name.rpartition("@")[2]}  # the name may be `user@host`
     if not isinstance(server, Container):
         # A machine's other IP addresses may float to the next leader, but its host names do not.
@@ -128,7 +128,11 @@ def _dies_with(target: HostsTarget, instance: Instance, host: str, port: int) ->
 
 
 def membership_problems_and_warnings(target: FileTarget, component: str, within: float) -> tuple[list[str], list[str]]:
-    """Return problems and warnings, if the servers know other members or voters than the file names."""
+    """Return problems and warnings, if the servers know other members or voters than the file names.
+
+    The product compares the two. Its `Members` has the `problems` that it found, the `unlisted` members, and in
+    `unknown` why it could not tell. The entry's key `unlisted` says how many such members the user expects.
+    """
     servers = components.for_target(target, component)
     members = Members()
     if target.parts.managed:

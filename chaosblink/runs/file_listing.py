@@ -19,14 +19,16 @@ from chaosblink.platforms.hosts.target import HostsTarget
 def experiments_table(file: Path, with_reasons: bool = True) -> str:
     """Return each experiment with what happens in it and the right that it needs, or with why it cannot be run.
 
-    This is `run --list`. Without `with_reasons`, one line counts all that cannot be run. With it, each gets its reason,
-    and one line counts only the experiments for components that the file lacks.
+    The experiments that can be run come first. `with_reasons` (`--all`) decides how the refused ones follow:
+
+    - Without it, one line counts them all.
+    - With it, each gets a row with its reason, except those for a component that the file lacks. One line counts these.
     """
     parts = platform_file.read(file)
     target = None if parts.in_cluster else HostsTarget.from_file(file, usable_entries(parts))
     offered = resolver.all_listed(parts, target, complain=lambda _: None)
-    refused = offered.refusals
-    described_components = (*parts, SERVERS_KEY)
+    refused = offered.refusals  # the reason, by the experiment's name
+    described_components = (*parts, SERVERS_KEY)  # SERVERS_KEY stands for the whole platform
     absent_component = {
         each.name: each.component for each in offered.experiments if each.component not in described_components
     }
@@ -44,9 +46,12 @@ def experiments_table(file: Path, with_reasons: bool = True) -> str:
 
 
 def _listing_notes(experiment: Experiment, parts: Parts) -> list[str]:
+    """Return the remarks in brackets that follow an experiment's title."""
     notes = ["(default)"] if DEFAULT_TAG in experiment.tags else []
     if parts.in_cluster:
         from chaosblink.runs import from_job  # a cluster's client is slow to import
 
         notes += from_job.needed_rights_notes(experiment)
-    return [*notes, f"(not checked: {file_promises.UNCHECKED_IF_MANAGED})"] if parts.managed else notes
+    if parts.managed:  # a managed service hides its servers
+        notes.append(f"(not checked: {file_promises.UNCHECKED_IF_MANAGED})")
+    return notes

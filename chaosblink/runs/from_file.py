@@ -1,7 +1,9 @@
 """Carries out the commands `run`, `check` and `rollback` for a platform file, which describes the user's own servers.
 
 `parts` are the file's entries, one for each component. A `target` gives access to the servers, and `target.hold()`
-keeps other runs off them. Scratch data is what our clients write to the stores.
+keeps other runs off them. Scratch data is what our clients write to the stores, and a ledger on disk has a *note* for
+each piece of it. `resolver.choose` returns the selected `experiments`, those of them that are `possible` with this
+file, and the `refusals` of the others. `earlier` names the runs with which the report compares this one.
 
 Servers outside a cluster are tested from this machine. For a cluster, `from_job` starts the same command in a pod,
 which then comes here again. That module is imported on demand, because a cluster's client takes half a second of CPU.
@@ -62,11 +64,11 @@ def run(
     resolved = resolver.choose(options, parts, progress)
     refuse_if_nothing_runs(file, parts, resolved, "run")
     chosen = resolved.experiments
-    if _needs_a_job(parts):
+    if _needs_a_job(parts):  # the servers are in a cluster, and we are outside it
         from chaosblink.runs import from_job
 
         return from_job.run(platform_name, file, parts, chosen, options, progress, earlier)
-    if parts.in_cluster:
+    if parts.in_cluster:  # we are that Job's pod
         return _check_and_run(_target_in_pod(platform_name), chosen, options, progress, earlier)
     if (system := platform.system()) != "Linux":
         raise PlatformError(f"a run outside a cluster needs Linux, and this is {system}: run it on a Linux machine")
@@ -211,7 +213,7 @@ def _check_and_run(
     """
     needs_rules = rule_verdicts.are_wanted() and not isinstance(chosen[0], Maintenance)
     parts = target.parts
-    resolved = resolver.expand_per_server(chosen, target)
+    resolved = resolver.expand_per_server(chosen, target)  # some experiments become one for each server
     chosen = resolved.experiments
     place = next(iter(parts.values())).place  # how the first entry's servers are reached, such as `containers`
     versions = {"kubernetes": target.version()} if in_cluster(target) else {}

@@ -1,5 +1,8 @@
 """Waits after a round's fault until every client is served as it was before, for `round_steps`.
 
+A round is one injection of a fault, which the Chaos Toolkit carries out. The `monitor` follows our clients' operations,
+and its `troubles()` say which clients are not in normal service. `context.facts` becomes the round's round.json.
+
 A missed recovery raises no error here. It is recorded, and judged later from the round's files. Every wait ends early
 if the watchdog finds that one of our own processes has died, or that our disk is full.
 """
@@ -27,8 +30,9 @@ def wait_for_recovery(context: RoundContext, fault: FaultTimes, undo_allowed_ns:
     """
     monitor = context.background.monitor
     within = context.settle_timeout_s
+    # Only operations from `recovery_from_ns` on can show a recovery.
     if is_timed_from_fault_end(context.run, context.experiment.name):
-        recovery_from_ns = time.monotonic_ns()
+        recovery_from_ns = time.monotonic_ns()  # the toolkit has ended, so the fault is over
     else:
         recovery_from_ns = undo_allowed_ns or fault.took_effect_ns
     monitor.note_fault(fault.requested_ns, recovery_from_ns)
@@ -61,7 +65,10 @@ def _wait_for_normal_service(context: RoundContext) -> list[str]:
 
 
 def _wait_out_relapses(context: RoundContext) -> bool:
-    """Keep recording while rare failures may still be coming. Return whether there was a reason to."""
+    """Keep recording while the monitor expects a relapse, and return whether it expected one.
+
+    A relapse is a failure after every client has recovered once. Rare ones would slip through a short check.
+    """
     monitor = context.background.monitor
     fault_events = [event for event in read_events(context.folder / TIMELINE) if event.kind == "fault"]
     # A fault is `bitten` when it has taken effect, and `reverted` when it has been undone.
@@ -77,13 +84,17 @@ def _wait_out_relapses(context: RoundContext) -> bool:
     context.progress(f"  watching for up to {MAX_EXTRA_WATCH_S:g} s more: {join_names(reasons)}")
     try:
         until(can_stop, MAX_EXTRA_WATCH_S, "rare failures have ceased", every=2)
-    except Timeout:
+    except Timeout:  # the failures have not ceased, so the checkers count them from this time on
         context.facts["in_doubt_since"] = all_recovered_ns
     return True
 
 
 def note_unseen_stores(context: RoundContext) -> None:
-    """After the user's maintenance, note the stores that have moved or locked us out, so that nothing awaits them."""
+    """Note the stores that we can no longer see, if the user's maintenance command took the place of the fault.
+
+    Such a store has either moved (its record has `moved_to`), or locks us out (it has `errors`). The monitor stops
+    waiting for the clients of the second kind.
+    """
     if not context.is_maintenance:
         return
     before = context.facts.get("unseen", {})

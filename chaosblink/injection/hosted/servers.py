@@ -7,6 +7,10 @@ victim's part of the fault's JSON record.
 The commands are shell functions from platforms/hosts/scripts. `aim` finds the server's processes, `hold` keeps its
 supervisor from restarting it, and `note_dependants` records what must be started again with it. `folder` prints the
 fault's own folder on the host.
+
+A power-off has several steps: `halt` freezes the server, the fault cuts its network, and `kill` then proves that cut
+and kills the server behind it. No client thus sees a connection close. A container differs: it is frozen only in
+`kill`, and stays so until the undo kills it (`is_killed_by_undo`).
 """
 
 from __future__ import annotations
@@ -149,7 +153,7 @@ class HostedVerbs:
                 raise FaultError(f"{self._name} {NO_FILES}")
 
     def _fills_disk(self) -> bool:
-        """Return whether the fault is a full disk, which leaves the choice of system calls to the server's product."""
+        """Return whether the fault is a full disk: the only traced fault that names no system `calls` of its own."""
         return not self._fault.variables(self._victim)["calls"]
 
 

@@ -2,7 +2,14 @@
 
 Our observer process times a small fixed task again and again, and records it as a MACHINE_EVENT, with the cores'
 `idle` share. *Slowness* is how many times as long as on our reference machine it takes. A time that misses its bound in
-a slow stretch is "not timed": it is not blamed on the platform.
+a slow stretch is "not timed": it is not blamed on the platform. A round is one injection of a fault.
+
+The checkers ask three different questions here:
+
+- When was the machine slow (`slow_stretches`)? A task that takes twice as long, while other programs take half of the
+  CPU, gives a slowness of 4.
+- Was it slow and also without idle CPU, and so too small for the platform (`had_no_idle_cpu`)?
+- Were its cores full before the fault, however quick each of them was (`cores_full_before_fault`)?
 """
 
 from __future__ import annotations
@@ -161,4 +168,5 @@ def idle_share_before_fault(recorded: Round) -> float:
 
 def cores_full_before_fault(recorded: Round) -> bool:
     """Return whether the cores that we share with the platform were full before the fault."""
-    return recorded.rules.full_cores_excuse and idle_share_before_fault(recorded) < MIN_SPARE_SHARE
+    rule_applies = recorded.rules.full_cores_excuse  # false if an older release recorded the round
+    return rule_applies and idle_share_before_fault(recorded) < MIN_SPARE_SHARE

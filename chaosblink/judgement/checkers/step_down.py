@@ -56,7 +56,11 @@ def steps_down(recorded: Round, bound: float) -> Finding:
 
 
 def _last_contested_term(leadership: StoreLeadership, old: Term) -> Term:
-    """Return the old leader's last term beside another leader, or else its term at t0. A re-election does not count."""
+    """Return the old leader's term that has to end: the last one in which another server also led.
+
+    Without such an overlap, it is `old`, its term when the fault hit. A later term as the only leader is a legitimate
+    re-election.
+    """
     last_overlap = max(
         (overlap.start for overlap in leadership.two_leader_periods if old.server in overlap.servers), default=old.since
     )
@@ -64,7 +68,12 @@ def _last_contested_term(leadership: StoreLeadership, old: Term) -> Term:
 
 
 def _judge_end_of_term(leadership: StoreLeadership, term: Term, bound: float, start: int, start_name: str) -> Finding:
-    """Judge whether a term provably ended within `bound` ms after `start`. Sentences call that moment `start_name`."""
+    """Judge whether a term provably ended within `bound` ms after `start`. Sentences call that moment `start_name`.
+
+    The term ended between two moments: the last proof that the server led (`led_ms`), and the first proof that it did
+    not (`took_ms`). With a bound of 500 ms, 200 and 400 pass, and 600 and 700 fail. 200 and 700 fail if its last answer
+    before 700 still claimed the lead, and are otherwise unknown. A write after the bound always fails.
+    """
     server = term.server
     deadline = start + round(min(bound * 1e6, sys.maxsize))  # the bound may be infinite
     if late_writes := term.after(deadline).writes:

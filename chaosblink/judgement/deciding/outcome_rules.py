@@ -1,7 +1,8 @@
 """The rules that turn a run's verdicts into its exit code and headline (docs/guides/ci.md).
 
-They read no file and word no sentence. Each verdict is a `RuleInput`, and gets the first
-`Consequence` that applies to it.
+They read no file and word no sentence. `decide` gives each verdict (a `RuleInput`) the first `Consequence` that applies
+to it. The exit code follows from the verdicts whose consequence is in `FAILING`. The headline follows from all of them,
+so a run whose only failure is excused says BROKEN, and exits with 0.
 
 A verdict is the result of a promise (release gate) or of a test: pass, fail, unknown, not run, or "not timed" if a time
 was late while our own machine was slow. A `RunFailure` belongs to no promise; an interruption is one.
@@ -49,12 +50,17 @@ class Consequence(Enum):
     NOTHING_WRONG = auto()
     KNOWN_FAILURE = auto()
     MACHINE_TOO_SLOW = auto()
+    """It is not timed, and either the run proves nothing without it, or the machine had no idle CPU."""
     ABOVE_CEILING = auto()
     NOT_TIMED = auto()
+    """It is not timed for any other reason, and nothing excuses that."""
     PASSED_AGAIN = auto()
     LATE_TIME_ACCEPTED = auto()
+    """The user accepts it with `--slow-machine`."""
     NOT_KEPT = auto()
+    """It has failed or is unknown, and nothing excuses that."""
     EXCUSED_WITH_ITS_PROMISE = auto()
+    """It is a test that only repeats the verdict on a promise, and that promise does not fail the run."""
 
 
 FAILING = frozenset(
@@ -98,7 +104,10 @@ def decide(
 
 
 def _consequence(rule_input: RuleInput, slow_machine: bool) -> Consequence:
+    """Return the first consequence in the table below that applies."""
     not_timed = rule_input.verdict == "not timed"
+    # `--slow-machine` accepts a "not timed", and a failure that is merely late. MACHINE_TOO_SLOW comes before it in the
+    # table, and gives way only if the verdict is merely late.
     may_be_late = slow_machine and rule_input.only_late and not rule_input.above_ceiling
     is_accepted_as_late = slow_machine if not_timed else (rule_input.verdict == "fail" and may_be_late)
     consequences = {

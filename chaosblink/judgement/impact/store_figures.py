@@ -75,6 +75,8 @@ def _figures_of_store(recorded: Round, store: str, writes: list[Operation]) -> S
     if not any(copy.role in LEADER_ROLES for copy in copies):
         why = "; ".join(read.why or "incomplete" for read in incomplete) or "no final read of a leader"
         return StoreFigures(store, acknowledged, lost=None, phantom=None, duplicate=None, why=why)
+    # `lost_plain` are the lost writes that had not waited for a replica. `phantoms` were refused, and `unwritten` ids
+    # come from no client.
     return StoreFigures(
         store,
         acknowledged,

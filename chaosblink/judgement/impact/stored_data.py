@@ -2,6 +2,9 @@
 
 An experiment injects one fault in several rounds, and a `MeasuredRound` has the figures of one. A `Verdict` is the
 result of one promise (a checker function with a bound) over all rounds. A store is one replicated database.
+
+The counts come from comparing our clients' writes with what the servers hold after each round. The verdicts say whether
+that is acceptable, and may name other damage, such as wrong reads.
 """
 
 from __future__ import annotations
@@ -26,9 +29,11 @@ class DataImpact:
     """What the stores hold after a fault. Counts of 0 prove nothing unless `promise` was kept."""
 
     verdict: str
+    """FAIL if `wrong` names any damage. Otherwise the result of `promise`, or NOT_RUN without one."""
     promise: Verdict | None
-    """The worst verdict about loss."""
+    """The worst verdict among the promises that nothing is lost."""
     lost: float | None
+    """The acknowledged writes that are missing. A checker that counts lost items itself supplies its own figure."""
     phantom: int
     """The writes that were stored although they were refused or never sent."""
     duplicate: int
@@ -48,21 +53,23 @@ class DataImpact:
 
 def data_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> DataImpact:
     """Count the acknowledged writes that were lost or wrong in all rounds, including those that no promise covers."""
-    if wrote_to_a_store(rounds):  # an application that cannot be read casts no doubt on the store, but its losses count
-        verdicts = [each for each in verdicts if each.verdict != UNKNOWN or not each.is_about_application]
-    on_loss = worst_verdict(each for each in verdicts if get_checker(each.checker).is_about_loss)
-    judgement_on_loss = on_loss.verdict if on_loss else NOT_RUN
+    if wrote_to_a_store(rounds):
+        verdicts = _without_unreadable_applications(verdicts)
+    loss_promise = worst_verdict(each for each in verdicts if get_checker(each.checker).is_about_loss)
+    loss_result = loss_promise.verdict if loss_promise else NOT_RUN
     other_damage = _other_damage(verdicts)
-    stores = [store for each in rounds for store in each.stores]
+    stores = [store for each in rounds for store in each.stores]  # the figures of each store in each round
     totals = sum_stores(stores)
-    # If the clients' recording is lost, every stored write looks like a phantom.
-    phantoms_are_doubtful = judgement_on_loss == UNKNOWN and not other_damage
+    lost = loss_promise.worst if loss_promise and get_checker(loss_promise.checker).counts_losses else totals.lost
+    # The result is unknown if, for example, the clients' recording is lost. Every stored write then seems a phantom.
+    phantoms_are_doubtful = loss_result == UNKNOWN and not other_damage
     return DataImpact(
-        verdict=FAIL if other_damage else judgement_on_loss,
-        promise=on_loss,
-        lost=on_loss.worst if on_loss and get_checker(on_loss.checker).counts_losses else totals.lost,
+        verdict=FAIL if other_damage else loss_result,
+        promise=loss_promise,
+        lost=lost,
         phantom=0 if phantoms_are_doubtful else totals.phantom,
         duplicate=totals.duplicate,
+        # "Turnover" is data that ordinary use may remove, such as caches and queues.
         vanished=any(stores_that_lost_most_data(each.recorded, beyond_turnover=True) for each in rounds),
         wrong=other_damage,
         ways=_lost_by_route(stores),
@@ -70,6 +77,14 @@ def data_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) ->
         only_confirmed=any(each.only_confirmed for each in rounds),
         not_looked_for=sum((each.not_looked_for for each in rounds), Counter[str]()),
     )
+
+
+def _without_unreadable_applications(verdicts: Sequence[Verdict]) -> list[Verdict]:
+    """Drop the unknown verdicts about the user's applications, which cast no doubt on a store that we read ourselves.
+
+    An application's other verdicts stay, so its proven losses still count.
+    """
+    return [each for each in verdicts if not (each.verdict == UNKNOWN and each.is_about_application)]
 
 
 def _other_damage(verdicts: Sequence[Verdict]) -> list[str]:
@@ -80,6 +95,7 @@ def _other_damage(verdicts: Sequence[Verdict]) -> list[str]:
 
 
 def _lost_by_route(stores: Sequence[StoreFigures]) -> dict[str, int]:
+    """Split the lost writes into those sent through a store's service, and those sent straight to its leader."""
     lost: Counter[str] = Counter()
     for figures in stores:
         lost[describe_route(figures.store)] += (figures.lost or 0) - figures.lost_directly
@@ -92,7 +108,7 @@ def _tally_of(kind: str, rounds: Sequence[MeasuredRound]) -> WriteTally:
     tallies = [
         measured_round.kinds_of_writes[kind] for measured_round in rounds if kind in measured_round.kinds_of_writes
     ]
-    read = [each for each in tallies if each.lost is not None]
+    checked = [each for each in tallies if each.lost is not None]  # None: no leader was read in that round
     waited_ms = max((each.waited_ms for each in tallies if each.waited_ms is not None), default=None)
-    lost = sum(each.lost or 0 for each in read) if read else None
-    return WriteTally(sum(each.acknowledged for each in read), lost, waited_ms)
+    lost = sum(each.lost or 0 for each in checked) if checked else None
+    return WriteTally(sum(each.acknowledged for each in checked), lost, waited_ms)

@@ -3,6 +3,9 @@
 The file has one entry for each kind of server, and a few other keys (`NON_SERVER_SCHEMAS`). The keys of an entry depend
 on its product and on the place where its servers run, so `schema` is built for the file at hand. It sees values that
 are already normalised, such as `120s` for `2m`. Each `description` completes the error message "it takes ...".
+
+A *place* is, for example, a cluster, containers, machines or a managed endpoint, and `PLACES` has the keys that find
+the servers there. `text_schema(pattern, description)` describes a string, and `mapping_schema(properties)` an object.
 """
 
 from __future__ import annotations
@@ -83,7 +86,10 @@ def _entry_schema(component: str, written: dict[str, Any], only_read: bool) -> S
 
 
 def _allowed_key_schemas(product: type[Entry], place: str) -> dict[str, Schema]:
-    """Return the schema of each key that a product's entry may have in a place."""
+    """Return the schema of each key that a product's entry may have in a place.
+
+    The keys are the product's own settings, those that all products share, those of the place, and the account's.
+    """
     is_allowed = {  # any other key is always allowed
         "service": product.has_service or product.may_have_service,
         "secret": not product.account_of,  # a proxy uses the account of the server behind it

@@ -67,6 +67,11 @@ def _sent_text(request: Request) -> str:
 
 
 def _read_back_mistakes(path: Request) -> Iterator[str]:
+    """Yield what would keep the read-back from finding a write, or from telling that it is missing.
+
+    Every write must contain our unique id. The read-back names either that id, or one that the server has assigned in
+    its answer, such as `{answer.id}`.
+    """
     if not (read_back := path.get(READ_BACK_KEY)):
         return
     assigned_ids = {*ASSIGNED_ID_PLACEHOLDER.findall(_sent_text(read_back))}
@@ -117,9 +122,8 @@ def _why_bad_header(header: Any, value: Any, namespaces: list[str]) -> str:
         return f"leave out {header}, which the client sets"
     if not isinstance(value, str) or not value.isprintable():
         return f"{header} takes one line of text; put it in quotes"
-    return (
-        _why_bad_source(header, match["source"], namespaces) if (match := HEADER_WITH_SOURCE.fullmatch(value)) else ""
-    )
+    with_secret = HEADER_WITH_SOURCE.fullmatch(value)
+    return _why_bad_source(header, with_secret["source"], namespaces) if with_secret else ""
 
 
 def _why_bad_source(used_in: str, source: str, namespaces: list[str]) -> str:

@@ -41,7 +41,8 @@ ReadSecret = Callable[[str, str], str]
 def service_of_path(name: str, path: Request, read_secret: ReadSecret, private: Path, directory: str = "") -> Service:
     """Return a path as its client needs it, and write its secrets to files in the `private` folder.
 
-    `directory` is that of the platform file.
+    `directory` is that of the platform file. The files hold the headers, the login's body, the certificates, and a list
+    of all secrets for the redaction. An empty one is for the notes that the clients will keep, such as cookies.
     """
     secrets: list[str] = []
 
@@ -61,8 +62,18 @@ def service_of_path(name: str, path: Request, read_secret: ReadSecret, private: 
     for key, source in sorted(path.get(ACCOUNT, {}).items()):
         file = CA_CERT_KEY if key == CA_CERT_KEY else CERTIFICATE_FILE  # the certificate and its key share one file
         file_contents[file] = file_contents.get(file, "") + read_secret(f"paths.{name}.{ACCOUNT}.{key}", source) + "\n"
-    # the clients do not inherit that variable
+    # The clients do not inherit SSL_CERT_FILE, so they get the CAs that it names as a file.
     file_contents = with_system_ca(file_contents, "SSL_CERT_FILE" in CALLERS_ENVIRONMENT)
+    files = _write_files(name, file_contents, private)
+    notes_file = files.pop(NOTES_FILE)  # a `Service` takes the content of each of its `files` for a secret
+    return Service(
+        settings=_public_settings(path) | {NOTES_FILE: notes_file, ROTATING_HEADERS: json.dumps(rotating_headers)},
+        files=files,
+    )
+
+
+def _write_files(name: str, file_contents: dict[str, str], private: Path) -> dict[str, str]:
+    """Write the files of the path `name`, and return where each is; PlatformError if its certificates are unusable."""
     files = {key: str(private / f"path-{name}-{key}") for key in file_contents}
     for key, file in files.items():
         write_private(Path(file), file_contents[key].encode())
@@ -70,11 +81,7 @@ def service_of_path(name: str, path: Request, read_secret: ReadSecret, private: 
         tls_context(files.get(CA_CERT_KEY, ""), files.get(CERTIFICATE_FILE, ""))  # only to check the files
     except OSError:
         raise PlatformError(f"paths.{name}.{ACCOUNT}: it takes PEM, and a matching key without a password") from None
-    notes_file = files.pop(NOTES_FILE)  # `files` are secrets, and this one is not
-    return Service(
-        settings=_public_settings(path) | {NOTES_FILE: notes_file, ROTATING_HEADERS: json.dumps(rotating_headers)},
-        files=files,
-    )
+    return files
 
 
 def tls_context(ca_file: str, certificate_file: str) -> ssl.SSLContext:
@@ -105,7 +112,7 @@ def _fill_headers(path: Request, read_line: ReadSecret, directory: str) -> tuple
     """Return two mappings by request, whose keys are `read_back`, `login`, and "" for the main request.
 
     The first has the headers with their secrets filled in. The second lists each header whose secret is in a file that
-    the user may replace, as the header's name, the text before the secret, and the file.
+    the user may replace. `Authorization: Bearer file:/run/token` is `("Authorization", "Bearer ", "/run/token")` there.
     """
     headers: Request = {}
     rotating_headers: Request = {}

@@ -7,6 +7,13 @@ and whether a partition `cuts` its whole machine or only its processes.
 The commands are shell functions in scripts/network.sh. `knock` tries connections and prints those that work, and
 `connections` prints the state, local end and remote end of each socket. A server's `port` is the one at which this
 machine reaches it, which may be a published one, and its `own_port` is the one on which it listens.
+
+It has three uses:
+
+- `check_partition_possible` refuses a partition beforehand if it would be unsafe, or could not be proven.
+- `direct_routes` and `published_routes` list the routes between two `NetworkView`s, and `NetworkView.reaches` tries
+  them. None may work during the partition.
+- `connections_between` lists the connections that are open now.
 """
 
 from __future__ import annotations
@@ -44,7 +51,10 @@ def check_partition_possible(server: HostedServer, network: dict[str, str]) -> N
 
 
 def arp_filterable_devices(server: HostedServer, network: dict[str, str]) -> list[str]:
-    """Return the devices on which a partition can stop ARP; PlatformError if it must and cannot."""
+    """Return the devices on which a partition can stop ARP; empty if the firewall cannot do that.
+
+    PlatformError if it cannot, and the server has a floating address (VRRP), which it would go on claiming by ARP.
+    """
     if network["tool"] == "nft":
         devices = server.in_network(network, "! filters_frames || devices")  # none if nft is too old for that
         if devices:
@@ -85,6 +95,7 @@ class NetworkView:
         """Return the remote ends of the connections that were opened from its network; none while it is down."""
         with suppress(PlatformError):
             rows = self._socket_rows()
+            # A connection whose local port is one that it listens on was opened by the other side.
             served = {_parse_proc_address(local).port for state, local, _ in rows if state == LISTENING}
             return {
                 _parse_proc_address(remote)
@@ -130,7 +141,10 @@ class Route(NamedTuple):
 
 
 def direct_routes(source: NetworkView, destination: NetworkView, connected: set[SocketAddress]) -> list[Route]:
-    """Return the routes that a server uses to reach another, as its connections show, and those that it could use."""
+    """Return the routes to the destination's own addresses: those that the source could use, and those that it uses.
+
+    `connected` is the result of `source.connected_to()`.
+    """
     destination_addresses = destination.addresses - source.addresses
     used = sorted(end for end in connected if end.address in destination_addresses)
     possible = list(_listening_addresses(source, destination)) if destination.instance.port else []
@@ -141,7 +155,10 @@ def direct_routes(source: NetworkView, destination: NetworkView, connected: set[
 def published_routes(
     source: NetworkView, destination: NetworkView, connected: set[SocketAddress], others: list[Instance]
 ) -> list[Route]:
-    """Return the routes by which a server uses the published port of a container, as the run's clients do."""
+    """Return the routes by which a server uses the published port of a container, as the run's clients do.
+
+    With `-p 15432:5432`, such a route ends at port 15432 of the container's machine.
+    """
     if not isinstance(destination.server, Container):
         return []
     port = destination.instance.port

@@ -87,6 +87,7 @@ class DescribedTarget(KubernetesTarget, FileTarget):
         return target
 
     def services(self) -> Services:
+        """Return how our clients connect to each component."""
         return self.use_services(self._first_seen["services"])
 
     def annotations(self, server: Instance) -> dict[str, str]:
@@ -95,6 +96,7 @@ class DescribedTarget(KubernetesTarget, FileTarget):
 
     @property
     def copies(self) -> dict[str, int]:
+        """How many servers each component had when the run first looked."""
         return dict(self._first_seen["copies"])
 
     @property
@@ -111,17 +113,20 @@ class DescribedTarget(KubernetesTarget, FileTarget):
             f"{each.instance.name} is not ready" for each in not_terminating if each.pod and not is_pod_ready(each.pod)
         ]
         wanted = self.copies[component]
-        return (
-            lines
-            if len(not_terminating) >= wanted
-            else [*lines, f"only {len(not_terminating)} of {wanted} servers run"]
-        )
+        if len(not_terminating) < wanted:
+            lines.append(f"only {len(not_terminating)} of {wanted} servers run")
+        return lines
 
     @property
     def advice(self) -> PlaceAdvice:
         """The remedies that are peculiar to a cluster."""
-        clients = "the pods of the namespace chaosblink"
-        return PlaceAdvice("its Secret", clients, NETWORK_POLICY_ADVICE, self._hang_up_cause, self._warnings)
+        return PlaceAdvice(
+            accounts="its Secret",
+            clients="the pods of the namespace chaosblink",
+            if_unreachable=NETWORK_POLICY_ADVICE,
+            if_it_hangs_up=self._hang_up_cause,
+            warnings=self._warnings,
+        )
 
     def cannot(self, fault: str) -> str:
         return why_fault_impossible(fault, self.granted)

@@ -3,6 +3,10 @@
 `chaosblink allow` installs the agents (our privileged pods that inject faults) and the rights of a run. `parts` are the
 entries of the platform file, the user's description of their pods. `allow --also` grants further rights, such as
 draining a node.
+
+`allow` builds the objects with `needed_objects`, shows them with `describe_rights`, and creates them with `grant`.
+A run first calls `require_allowed`, and `disallow` calls `revoke`. `render(NAME)` fills in one of our manifests:
+`suite` has our namespace, accounts and agents, and `described` has the roles for the platform.
 """
 
 from __future__ import annotations
@@ -93,7 +97,8 @@ def _place_agents(api: Api, parts: Parts, agents: Json) -> None:
         agent_placement.confine_to_nodes(agents, nodes | set(installed_nodes))
     elif not installed.get("status", {}).get("numberReady"):  # they were meant for all nodes, but none runs
         agent_placement.confine_to_nodes(agents, nodes)
-    elif "priorityClassName" not in agent_placement.pod_spec(installed):  # they stay on all nodes, with their priority
+    elif "priorityClassName" not in agent_placement.pod_spec(installed):
+        # They run on all nodes and stay there. They have no priority class, so we do not add ours.
         del agent_placement.pod_spec(agents)["priorityClassName"]
 
 
@@ -140,7 +145,9 @@ def require_allowed(api: Api, parts: Parts, options: str) -> list[str]:
         except NotFound:
             allowed = False
             role = {"rules": []}
-        extra_rights &= set(role.get("metadata", {}).get("annotations", {}).get(ALSO_ANNOTATION, "").split())
+        annotations = role.get("metadata", {}).get("annotations", {})
+        extra_rights &= set(annotations.get(ALSO_ANNOTATION, "").split())
+        # The role must cover the file as it is now, which may name more than it did at `allow`.
         granted_names = {rule["resources"][0]: rule.get("resourceNames", []) for rule in role["rules"]}
         lacks_exec = namespace in _namespaces_with_exec(parts) and "pods/exec" not in granted_names
         lacks_objects = any(

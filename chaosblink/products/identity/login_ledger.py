@@ -97,7 +97,8 @@ class Ledger:
         try:
             count = len(set(file.read_text().split()))  # overlapping logins have written the same number
             since_s = time.time() - file.stat().st_mtime
-            if count > len(PAUSES_AFTER_REFUSAL_S) or since_s < PAUSES_AFTER_REFUSAL_S[count - 1]:
+            is_final = count > len(PAUSES_AFTER_REFUSAL_S)
+            if is_final or since_s < PAUSES_AFTER_REFUSAL_S[count - 1]:
                 raise LoginFailed("password:refused-before", "no further try, which could lock the user out")
             os.utime(file)  # restarts the pause, so that other logins wait for the answer to this one
         except FileNotFoundError:
@@ -105,7 +106,10 @@ class Ledger:
         return count
 
     def note_refusal(self, user: str, earlier_refusals: int) -> None:
-        """Note a refusal; `earlier_refusals` is what `permit_attempt` returned. Logins that overlap count as one."""
+        """Note a refusal; `earlier_refusals` is what `permit_attempt` returned.
+
+        Logins that overlap got the same number, and count as one: the lines 0, 0 and 1 mean two refusals in a row.
+        """
         _append_line(self._refusals_file(user), str(earlier_refusals))
 
     def note_success(self, user: str) -> None:
@@ -122,7 +126,8 @@ class Ledger:
 
 def _pids_of_other_live_clients(lines: list[dict[str, Any]]) -> set[int]:
     """Return the pids of the other processes that have logged in, and still run."""
-    return set(filter(psutil.pid_exists, {line["pid"] for line in lines if "pid" in line} - {os.getpid()}))
+    other_pids = {line["pid"] for line in lines if "pid" in line} - {os.getpid()}
+    return {pid for pid in other_pids if psutil.pid_exists(pid)}
 
 
 def _request_from_json(stored: dict[str, Any] | None) -> Request | None:

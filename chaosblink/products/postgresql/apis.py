@@ -1,5 +1,8 @@
 """Reads the HTTP APIs of Patroni and etcd, for the rules that predict a failover of PostgreSQL.
 
+`fetch_json` reads pages from either API. `PatroniReader` builds on it, and asks from within the server's own container
+or machine if the port is out of our reach. `ask_etcd_as_user` is for an etcd that refuses anonymous requests.
+
 The user rarely says whether an API has TLS, so both schemes are tried. A login is sent only if the server asks for it.
 
 `service` holds the settings and secrets from PostgreSQL's section of the user's platform file. Their keys begin with
@@ -93,7 +96,10 @@ def run_on_server(target: Any, server: Instance, *words: str) -> str:
 
 
 def fetch_json(service: Service, api_name: str, address: Address, *paths: str, method: str = "GET") -> dict[str, Json]:
-    """Return the JSON of each path. NotChecked if the account lacks something, or else httpx.HTTPError."""
+    """Return the JSON of each path. `api_name` is `patroni` or `etcd`.
+
+    NotChecked if the account lacks a certificate or a login. Any other failure raises httpx.HTTPError.
+    """
     errors: list[httpx.HTTPError] = []
     for scheme in [address.scheme] if address.scheme else _schemes(service, api_name):
         base = httpx.URL(scheme=scheme, host=address.host, port=address.port)
@@ -126,11 +132,10 @@ def ask_etcd_as_user(service: Service, address: Address, path: str) -> Json:
     login = {"name": service.value("etcd_username"), "password": service.value("etcd_password")}
     remedy = "correct etcd_username and etcd_password; etcd 3.6.9 lists its members only for the role root"
     new_refusal = partial(NotChecked, grant=remedy)
+    base = httpx.URL(scheme=address.scheme, host=address.host, port=address.port)
     with (
         passwords.guard_login(login["name"], login["password"], (address.host, address.port), new_refusal),
-        _client(
-            service, "etcd", httpx.URL(scheme=address.scheme, host=address.host, port=address.port), checks_name=True
-        ) as client,
+        _client(service, "etcd", base, checks_name=True) as client,
     ):
         try:
             answer = client.post("/v3/auth/authenticate", json=login)
@@ -242,7 +247,7 @@ class PatroniReader:
         """Return the API's address from this machine; None if another server's Patroni might answer there."""
         if self.address.host:
             return self.address
-        forwarded = target.forwarded(server, self.address.port)
+        forwarded = target.forwarded(server, self.address.port)  # the port that leads there from this machine, if any
         is_shared = sum(instance.address == server.address for instance in target.instances(server.component)) > 1
         if self.is_a_guess and is_shared and not forwarded:
             return None

@@ -67,7 +67,10 @@ QUERIES = {
     "pg_stat_wal_receiver": "SELECT sender_host FROM pg_stat_wal_receiver",
     "pg_current_wal_flush_lsn()": "SELECT pg_current_wal_flush_lsn() - '0/0' AS at WHERE NOT pg_is_in_recovery()",
 }
-"""The queries of `read_state`, each by the view or function for which the account needs a right."""
+"""The queries of `read_state`, each by its *source*: the view or function for which the account needs a right.
+
+A function's key ends with `)`. A query without columns answers yes by returning a row, and no by returning none.
+"""
 CALLABLE_FUNCTIONS = (
     "SELECT name FROM unnest(%s::text[]) name WHERE has_function_privilege(to_regprocedure(name), 'execute')"
 )
@@ -176,9 +179,8 @@ def read_state(servers: Postgresql, server: Instance) -> ServerState:
                 with suppress(NotChecked):
                     answers[source] = query_rows(connection, query)
         [session] = query_rows(connection, _ACCOUNT_AND_TIMES)
-        return ServerState(
-            session, answers, "" if READ_FILE in denied else server_files.patroni_configuration(connection)
-        )
+        patroni_dynamic_json = "" if READ_FILE in denied else server_files.patroni_configuration(connection)
+        return ServerState(session, answers, patroni_dynamic_json)
 
 
 def read_as_application(servers: Postgresql, server: Instance) -> Row:

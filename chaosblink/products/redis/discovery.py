@@ -55,21 +55,25 @@ def members(servers: Server, answering: list[Instance]) -> list[Member]:
     A Sentinel remembers members that are long gone, so we skip the disconnected ones; a frozen one stays connected. We
     also skip a replica with priority 0, which can never lead, unless the user has listed it.
     """
+    # `servers` is the component whose members are wanted, `redis` or `sentinel`, and `answering` are its live servers.
     sentinels = servers.neighbour("sentinel")
     wants_sentinels = servers.name == sentinels.name
     for sentinel in answering if wants_sentinels else sentinels.instances():
         with suppress(redis.RedisError), sentinels.client(sentinel) as client:
             masters = {each["name"]: each for each in sentinel_entries(client, "SENTINEL MASTERS")}
             records = _records_by_component(client, masters[sentinels.service.value("master")])[servers.name]
-            by_id = {each["runid"]: each for each in records if "disconnected" not in each["flags"]}
-            priorities = {_as_member(each): each.get("slave-priority") for each in by_id.values()}
-            itself = [Member(sentinel.name)] if wants_sentinels else []
-            return itself + [
-                member
-                for member, priority in priorities.items()
-                if priority != "0" or any(map(member.is_listed_as, answering))
-            ]
+            itself = [Member(sentinel.name)] if wants_sentinels else []  # a Sentinel has no record of itself
+            return itself + _relevant_members(records, answering)
     return []
+
+
+def _relevant_members(records: list[dict[str, str]], listed: list[Instance]) -> list[Member]:
+    """Return each connected member once, without the unlisted replicas that can never lead."""
+    by_id = {each["runid"]: each for each in records if "disconnected" not in each["flags"]}
+    priorities = {_as_member(each): each.get("slave-priority") for each in by_id.values()}
+    return [
+        member for member, priority in priorities.items() if priority != "0" or any(map(member.is_listed_as, listed))
+    ]
 
 
 def _as_member(record: dict[str, str]) -> Member:
@@ -84,7 +88,11 @@ def _records_by_component(client: redis.Redis, master: dict[str, str]) -> dict[s
 
 
 def _ask_sentinel(url: Url, url_settings: EntryValues, host: str, port: int) -> list[Cluster]:
-    """Ask one Sentinel, and return a cluster for each master that it watches."""
+    """Ask one Sentinel, and return a cluster for each master that it watches.
+
+    `url_settings` are the user name and the TLS settings from the URL. A cluster has two entries, `redis` and
+    `sentinel`, or else an error.
+    """
     asked = Member("", host, port)
     redis_variable = first_set_variable(*_REDIS_PASSWORD_VARIABLES) or _REDIS_PASSWORD_VARIABLES[0]
     # redis-cli would take a lone name for a password. We take it for a user, since a command line holds no password.
@@ -94,9 +102,8 @@ def _ask_sentinel(url: Url, url_settings: EntryValues, host: str, port: int) -> 
         redis_variable: url.password or CALLERS_ENVIRONMENT.get(redis_variable, ""),
         _SENTINEL_PASSWORD_VARIABLE: CALLERS_ENVIRONMENT.get(_SENTINEL_PASSWORD_VARIABLE, ""),
     }
-    client, login_keys = _find_working_login(
-        url_settings, [asked], passwords, first_set_variable(_SENTINEL_PASSWORD_VARIABLE) or redis_variable
-    )
+    sentinel_variable = first_set_variable(_SENTINEL_PASSWORD_VARIABLE) or redis_variable
+    client, login_keys = _find_working_login(url_settings, [asked], passwords, sentinel_variable)
     with client:
         masters = _wanted_masters(client, url.path.strip("/"))
         watched = {master["name"]: _records_by_component(client, master) for master in masters}
@@ -149,17 +156,15 @@ def _redis_entry(
             client, login_keys = _find_working_login(url_settings, [server, *servers, *sentinels], passwords, variable)
             client.close()
             break
-    if files := {
+    tls_files = {
         name: f"file:{Path(url_settings[name]).absolute()}"
         for name in TLS_FILE_OPTIONS.values()
         if name in url_settings
-    }:
-        login_keys["account"] = login_keys.get("account", {"password": "file:/dev/null"}) | files
-    return (
-        server_list_for_file(servers)
-        | ({TLS_KEY: url_settings[TLS_KEY]} if TLS_KEY in url_settings else {})
-        | login_keys
-    )
+    }
+    if tls_files:  # they belong in the account, which gets an empty password if the login is anonymous
+        login_keys["account"] = login_keys.get("account", {"password": "file:/dev/null"}) | tls_files
+    tls_setting = {TLS_KEY: url_settings[TLS_KEY]} if TLS_KEY in url_settings else {}
+    return server_list_for_file(servers) | tls_setting | login_keys
 
 
 def _account_keys(url_settings: EntryValues, variable: str) -> dict[str, Any]:
@@ -188,8 +193,12 @@ def _find_working_login(
 ) -> tuple[redis.Redis, dict[str, Any]]:
     """Return a client of the first `known_members` server, and the entry's keys for the account that it has accepted.
 
-    Often only Redis has a password, so an anonymous login is tried too. The URL's user is that of Redis, so only the
-    Sentinels' own password is also tried without it.
+    The other members only supply the names that its certificate may have. The password is that of `variable`.
+    Often only Redis has a password, so an anonymous login is tried too. The order depends on the URL:
+
+    - Without a user: anonymous, and then the password.
+    - With a user: that user with the password, and anonymous last. The user is that of Redis, so the Sentinels' own
+      password is also tried without it.
     """
     _, host, port = known_members[0]
     options = _client_options(url_settings, known_members)
@@ -206,10 +215,16 @@ def _find_working_login(
                 client.ping()
             return client, login
         client.close()
+    remedy = _password_remedy(url_settings, variable)
+    raise PlatformError(f"{Member('', host, port)} {'refuses the' if logins else 'needs a'} password; {remedy}")
+
+
+def _password_remedy(url_settings: EntryValues, variable: str) -> str:
+    """Return which variables the user should export after every login was refused."""
     remedy = f"export the right one as {variable}"
     if variable != _SENTINEL_PASSWORD_VARIABLE:
         other = (
             "that of Sentinels without this user" if "username" in url_settings else "a different one of the Sentinels"
         )
         remedy += f", and {other} as {_SENTINEL_PASSWORD_VARIABLE}"
-    raise PlatformError(f"{Member('', host, port)} {'refuses the' if logins else 'needs a'} password; {remedy}")
+    return remedy

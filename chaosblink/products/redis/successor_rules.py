@@ -2,7 +2,11 @@
 
 A rule only reads. It yields a text or a `Finding` (a reason and a fix) for something wrong, and a `Risk` if the next
 failover would still work. `Failover` repeats the Sentinels' choice: its `candidates` are the replicas that they may
-promote, and its `views` say what each Sentinel knows. `Successor` is the prediction that the output shows.
+promote, and its `views` say what each Sentinel knows. `Successor` is the prediction that the output shows, and
+`Assumed` names a condition that we cannot read. `@rule` takes a name, a heading in the output, and the condition.
+
+`servers.read(reader, server)` asks one server, and `servers.each` asks several. `fixes.unless_failover_pending` and
+`servers.if_healthy` return their fix only if it is safe now, and otherwise the step that must come first.
 
 The *service* is the address that applications use. `servers.unlisted` counts servers that the user has not named.
 """
@@ -53,13 +57,25 @@ def candidate(servers: Servers) -> Found:
         if not servers.answers[server].trouble
     }
     if all(state.info.get("slave_priority") == 0 for state in replicas.values()):
-        servers.need_all_listed()
+        servers.need_all_listed()  # raises NotChecked if an unlisted replica might take over
         if not replicas:
             yield f"{servers.leader.name} has no working replica"
             return
         yield Finding("replica-priority is 0 on every replica", _fix_for_priority(servers, replicas))
         return
     failover = Failover(servers)
+    yield from _sentinels_unable_to_promote(failover)
+    candidate_names = tuple(failover.candidates)
+    for name in candidate_names:
+        if not failover.follows_master(name):
+            yield Finding(
+                f"the Sentinels would promote {name}, which lacks the master's writes", "repair its replication"
+            )
+    yield Successor(failover.master_name, candidate_names)
+
+
+def _sentinels_unable_to_promote(failover: Failover) -> Found:
+    """Yield the Sentinels that watch another master, or that reach no replica which they may promote."""
     for server_name, master in failover.misdirected_sentinels.items():
         why = f"{server_name} watches {address_of(master)}, which is not {failover.master_name}"
         fix = "correct sentinel.master, or the address in that Sentinel's file while it is stopped"
@@ -74,13 +90,6 @@ def candidate(servers: Servers) -> Found:
             if silent_addresses:
                 why += f" (no answer from {silent_addresses})"
             yield Finding(why, _UNREACHABLE_FIX)
-    candidate_names = tuple(failover.candidates)
-    for name in candidate_names:
-        if not failover.follows_master(name):
-            yield Finding(
-                f"the Sentinels would promote {name}, which lacks the master's writes", "repair its replication"
-            )
-    yield Successor(failover.master_name, candidate_names)
 
 
 def _fix_for_priority(servers: Servers, replicas: dict[str, ServerState]) -> str:
@@ -89,9 +98,8 @@ def _fix_for_priority(servers: Servers, replicas: dict[str, ServerState]) -> str
     An operator may hold a replica back until it has the data.
     """
     replication_id = servers.read(read_state, servers.leader).info["master_replid"]
-    if not (
-        following := {name: state for name, state in replicas.items() if state.info["master_replid"] == replication_id}
-    ):
+    following = {name: state for name, state in replicas.items() if state.info["master_replid"] == replication_id}
+    if not following:
         return f"first let a replica follow {servers.leader.name}, then ask again"
     fix = fixes.how_to_set(following, "replica-priority 100")
     return fixes.unless_failover_pending(servers, f"{fix}; leave out any that must never lead")
@@ -129,17 +137,20 @@ def redirection(servers: Servers) -> Found:
     if not reached:  # `candidate` reports that
         return
     for name in sorted(failover.states.keys() - reached - {failover.master_name}):
-        if not failover.may_be_chained(name):
+        if not failover.may_be_chained(name):  # Sentinels never see a replica that follows another replica
             yield Finding(f"no Sentinel reaches {name}", _UNREACHABLE_FIX)
 
 
 def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
-    """Yield why a server would refuse the commands with which the Sentinels promote or redirect it."""
+    """Yield why a server would refuse the commands with which the Sentinels promote or redirect it.
+
+    A command may be disabled, or renamed without the Sentinels knowing, or forbidden to their user.
+    """
     server = failover.states[name]
     try:
         misnamed = failover.commands_without_working_name(name)
     except NotChecked as gap:
-        servers.gaps.append(gap)
+        servers.gaps.append(gap)  # keeps the rule from passing, while the other servers are still checked
         return
     if disabled := [each for each in misnamed if server.is_command_disabled(each)]:
         fix = f"replace rename-command with an ACL that allows it only to the Sentinels' user; {fixes.RESTART_ADVICE}"
@@ -165,6 +176,11 @@ def _refused_commands(servers: Servers, name: str, failover: Failover) -> Found:
     step=Step.COMMIT,
 )
 def spare_replica(servers: Servers) -> Found:
+    """Compare min-replicas-to-write with the replicas that a new master has while the old one is dead.
+
+    With three servers, it has one at best. A server that needs two is a `Risk`. It is a `Finding` if a server that the
+    Sentinels may promote needs more than would really follow it.
+    """
     if len(servers.answers) < 2:
         servers.compared(read_state)  # with a single server, this raises NotApplicable or NotChecked
     states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
@@ -179,15 +195,17 @@ def spare_replica(servers: Servers) -> Found:
     if any(map(_replicas_needed, states.values())):
         failover = Failover(servers)
         for name, state in failover.candidates.items():
-            if _replicas_needed(state) and _replicas_needed(state) > (
-                actual_replicas := failover.replica_count_after_promotion(name)
-            ):
-                yield Finding(
-                    _too_few_replicas_text(state, actual_replicas), fix if actual_replicas == replicas_at_best else ""
-                )
+            needed = _replicas_needed(state)
+            if not needed:
+                continue
+            actual_replicas = failover.replica_count_after_promotion(name)
+            if needed > actual_replicas:
+                all_would_follow = actual_replicas == replicas_at_best  # only then is the setting itself to blame
+                yield Finding(_too_few_replicas_text(state, actual_replicas), fix if all_would_follow else "")
 
 
 def _replicas_needed(server: ServerState) -> int:
+    """Return min-replicas-to-write, which Redis ignores if min-replicas-max-lag is 0."""
     return int(server.settings[MIN_REPLICAS]) if server.settings[MAX_LAG] != "0" else 0
 
 
@@ -239,7 +257,7 @@ def _refuses_writes_unless_saved(server: ServerState) -> bool:
     step=Step.REACH,
 )
 def service(servers: Servers) -> Found:
-    if "service" not in servers.entry or servers.is_endpoint:
+    if "service" not in servers.entry or servers.is_endpoint:  # an endpoint is a managed service that hides its servers
         raise NotApplicable
     leader = servers.leader
     client_addresses = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
@@ -247,6 +265,7 @@ def service(servers: Servers) -> Found:
         yield f"the service is the address of {leader.name} itself"
     else:
         yield Assumed(f"the clients' address {'follows a new' if client_addresses else 'leads to the'} master")
+    # Ask each address as if it were a server. Redis's `run_id` tells which server has answered behind it.
     proxies = [replace(leader, name=authority(host, port), address=host, port=port) for host, port in client_addresses]
     for proxy, run_ids_or_error in servers.each(read_run_ids_behind, proxies).items():
         if isinstance(run_ids_or_error, str):

@@ -1,7 +1,11 @@
 """The conformance rules of Vault and OpenBao, which predict a failover without causing one (docs/reference/rules.md).
 
 A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
-work. `servers.each(reader)` calls a reader for every server, and returns the results by name.
+work. Three other results do not break it: `Assumed` and `Unexamined` name what we cannot read, and `Present` names what
+a fault must not remove. It raises `NotChecked` if it cannot decide, and `NotApplicable` if it does not fit the cluster.
+`@rule` takes its name, its heading in the output, and the condition as a sentence.
+
+`servers.read(reader, server)` asks one server. `servers.each(reader)` asks every one, and returns the results by name.
 
 The user's platform file lists servers by name, and Raft lists members by id. A `RaftMember` has a `name` only if we
 could match the two. `servers.unlisted` counts servers that the file leaves out, and `servers.gaps` has the errors of
@@ -53,9 +57,10 @@ _KILL = "vault-leader-kill"
     step=Step.CHOOSE,
 )
 def quorum(servers: Servers) -> Found:
-    standbys = [server for server in servers.followers if not servers.answers[server].trouble]
+    """Find the standbys that have the leader's log, and predict the election among them."""
+    healthy_followers = [server for server in servers.followers if not servers.answers[server].trouble]
     leader = servers.leader
-    seals = servers.each(read_seal, standbys)
+    seals = servers.each(read_seal, healthy_followers)  # sys/seal-status also has the storage and the cluster's id
     if not servers.followers and not servers.unlisted:
         yield f"{leader.name} has no working standby"
         return
@@ -64,9 +69,8 @@ def quorum(servers: Servers) -> Found:
     if storage != "raft":
         why = f"its storage ({storage}) decides who takes over, and only Raft can be read"
         raise NotChecked(why, "try a real fault on a test installation")
-    standbys = [
-        server for server in standbys if seals.get(server.name, {}).get("cluster_id") == leaders_seal.get("cluster_id")
-    ]
+    cluster_id = leaders_seal.get("cluster_id")
+    standbys = [server for server in healthy_followers if seals.get(server.name, {}).get("cluster_id") == cluster_id]
     try:
         members = servers.read(readings.read_raft_followers, leader)
     except NotChecked:
@@ -82,8 +86,8 @@ def quorum(servers: Servers) -> Found:
 def _predict_election(servers: Servers, members: list[RaftMember], up_to_date: set[str]) -> Found:
     """Yield the possible successors, or why the voters that outlive the leader cannot elect one.
 
-    Raft needs a majority of all voters, dead ones included. `up_to_date` are the listed standbys that have the leader's
-    log.
+    Raft needs a majority of all voters, dead ones included. `members` are all but the leader, and one `is_lost` if the
+    leader no longer hears from it. `up_to_date` are the listed standbys that have the leader's log.
     """
     voters = [member for member in members if member.votes]
     unnamed = [member for member in voters if not member.name and not member.is_lost]
@@ -98,13 +102,15 @@ def _predict_election(servers: Servers, members: list[RaftMember], up_to_date: s
         if surviving + 1 < needed:
             fix = f"first add a voter, because the others have no quorum while {member.name} restarts; then ask again"
         yield Risk(f"{member.name} does not use its id in Raft's configuration, so it votes but cannot lead", fix)
-    # Either a majority is sure, or it depends on servers that we could not read, or there is none.
+    # Two kinds of voter may work although we cannot confirm it. If the majority depends on them, we cannot decide.
+    unreadable_voters = sum(member.name in with_bad_certificate and not member.is_lost for member in voters)
+    unlisted_voters_in_doubt = sum(not member.is_healthy for member in unnamed)
     if electable and surviving + len(with_wrong_id) >= needed:
         yield Successor(servers.leader.name, tuple(sorted(electable)), lossless=True)
-    elif surviving + sum(member.name in with_bad_certificate and not member.is_lost for member in voters) >= needed:
+    elif surviving + unreadable_voters >= needed:
         unasked = ", ".join(sorted(with_bad_certificate))
         raise ConnectionError(f"{unasked} cannot be asked without a valid certificate")
-    elif surviving + sum(not member.is_healthy for member in unnamed) >= needed:
+    elif surviving + unlisted_voters_in_doubt >= needed:
         grant = f'list them in a platform file, or allow `path "{AUTOPILOT_PATH}" {{ capabilities = ["read"] }}`'
         raise NotChecked("it depends on voters that are not listed", grant)
     else:
@@ -118,8 +124,11 @@ def _predict_election(servers: Servers, members: list[RaftMember], up_to_date: s
 def _survivors(members: list[RaftMember], up_to_date: set[str], listed: set[str]) -> tuple[set[str], int]:
     """Return the names of the voters that may be elected, and how many of them are sure to work.
 
-    A member without a name may be one of the listed servers that no member was matched to. If such a server does not
-    work, it may be any of the nameless members, so we count one member less.
+    A member without a name may be one of the listed servers that no member was matched to. There are two cases:
+
+    1. Both groups are equally large, and all nameless members vote and are alive. Then they are those servers.
+    2. Otherwise we rely on the leader's word that a nameless voter is healthy. But each unmatched server that lacks the
+       log may be one of them: with three nameless members and one such server, at most two count.
     """
     electable = {member.name for member in members if member.votes and member.name in up_to_date and not member.is_lost}
     unnamed = [member for member in members if not member.name]
@@ -191,12 +200,13 @@ def auto_unseal(servers: Servers) -> Found:
     step=Step.REACH,
 )
 def service(servers: Servers) -> Found:
-    if not servers.parts or servers.is_endpoint:
+    """Check that the service is not just the leader's own address, and that each proxy leads to this cluster."""
+    if not servers.parts or servers.is_endpoint:  # there is no platform file, or a managed service hides its servers
         raise NotApplicable
     leader = servers.leader
     client_addresses = servers.component.service.entrances  # its hosts and ports; none if only pods can reach it
     server_addresses = {(server.address, server.port) for server in servers.answers}
-    proxies = [
+    proxies = [  # each is a copy of the leader with the proxy's address, so that it can be asked like a server
         replace(leader, name=authority(host, port), address=host, port=port)
         for host, port in client_addresses
         if (host, port) not in server_addresses
@@ -206,7 +216,7 @@ def service(servers: Servers) -> Found:
     elif proxies or not client_addresses:
         yield Assumed(f"the clients' address {'follows a new' if client_addresses else 'leads to the'} leader")
     for proxy, seal in servers.each(readings.read_seal_or_error, proxies).items():
-        if isinstance(seal, str):
+        if isinstance(seal, str):  # an error's text
             yield f"the service {proxy} does not answer ({seal})"
         elif seal.get("cluster_id") != servers.read(read_seal, leader).get("cluster_id"):
             yield f"the service {proxy} leads to {'a sealed server' if seal['sealed'] else 'another cluster'}"
@@ -224,7 +234,9 @@ def audit(servers: Servers) -> Found:
     if not (devices := servers.read(readings.read_audit_devices, servers.leader)):
         raise NotApplicable
     yield Present("auditing")
-    if not any((device.get("options") or {}).get("file_path") in ("stdout", "discard") for device in devices.values()):
+    file_paths = [(device.get("options") or {}).get("file_path") for device in devices.values()]
+    has_device_that_always_opens = any(path in ("stdout", "discard") for path in file_paths)
+    if not has_device_that_always_opens:
         yield Assumed(f"the standbys can open the audit device {' or '.join(devices)}")
     if len(devices) == 1:
         [only_device] = devices

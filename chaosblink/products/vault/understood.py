@@ -3,6 +3,9 @@
 The other rules predict a failover only from what they know. This one yields `NotUnderstood` for anything unusual, which
 makes the verdict inconclusive instead of wrong. `settings.py` has the lists of what is usual. `Unexamined` only tells
 the user what the token could not read.
+
+`servers.read(reader, server)` asks one server, and `servers.each` asks several and returns the results by name. A page
+is the JSON of one path of Vault's API. Each `doubts_in_*` function returns a page's unusual keys, with the reasons.
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ from dataclasses import replace
 from typing import Any
 
 from chaosblink.components.rules import TAKEOVER, Found, NotApplicable, NotUnderstood, Servers, Step, Unexamined, rule
+from chaosblink.instances import Instance
 from chaosblink.products.vault import readings
 from chaosblink.products.vault import settings as vault_settings
 from chaosblink.products.vault.api import CONFIGURATION_PATH, HA_STATUS_PATH, RAFT_PATH, seal_type
@@ -31,10 +35,16 @@ _MOST_SKEW_S = 10
     step=Step.PROMOTE,
 )
 def understood(servers: Servers) -> Found:
-    if servers.is_endpoint:
+    if servers.is_endpoint:  # a managed service, which hides its servers
         raise NotApplicable
     leader = servers.leader
     working = [server for server, answer in servers.answers.items() if not answer.trouble]
+    yield from _unusual_status(servers, working)
+    yield from _unusual_configuration(servers, leader, working)
+
+
+def _unusual_status(servers: Servers, working: list[Instance]) -> Found:
+    """Yield what is unusual in the servers' seal status and health, including versions and clocks that differ."""
     seals = servers.each(readings.read_seal, working)
     health = servers.each(readings.read_health, working)
     health_pages = {server_name: reading.page for server_name, reading in health.items()}
@@ -47,7 +57,12 @@ def understood(servers: Servers) -> Found:
     if health and _least_skew_s(list(health.values())) > _MOST_SKEW_S:
         yield NotUnderstood("server_time_utc", why="the clocks differ, so leases may end early on a new leader")
 
-    # A token that was enough for the other rules need not read these.
+
+def _unusual_configuration(servers: Servers, leader: Instance, working: list[Instance]) -> Found:
+    """Yield what is unusual in autopilot's settings, Raft's members and the servers' configuration.
+
+    The token may lack the right to read these. `ReadOptionalPath` then returns None.
+    """
     paths = CONFIGURATION_PATH, HA_STATUS_PATH, RAFT_PATH, _AUTOPILOTS_SETTINGS
     pages = {path: servers.read(ReadOptionalPath(path), leader) for path in paths}
     if refused := [path for path, page in pages.items() if page is None]:

@@ -5,6 +5,10 @@ and this module looks for the cause of each. All times are ms after the fault.
 
 A `FailoverWait` is a delay that follows from a server's settings, such as a failure detector's timeout. A stage is
 explained if such a wait fits its length, and only then are the settings named.
+
+A `Failover` has the facts of the round: whether the fault hit the leader, whether it was `sudden` (a kill) or `planned`
+(a switchover), and when we undid it (`undone_ms`). LEADER_STAGE is the wait for a new leader. An outage is `complete`
+if writes came back; otherwise its length is only a lower bound.
 """
 
 from __future__ import annotations
@@ -116,7 +120,10 @@ def _with_cause(stage: OutageStage, failover: Failover) -> OutageStage:
 
 
 def _can_have_occurred(wait: FailoverWait, stage: OutageStage, failover: Failover) -> bool:
-    """Return whether the servers can have gone through this wait in this stage, whatever its length."""
+    """Return whether the servers can have gone through this wait in this stage, whatever its length.
+
+    A wait in LEADER_STAGE, or one that counts from the fault on, is a failure detector's, and has further conditions.
+    """
     undone_meanwhile = (failover.undone_ms or math.inf) < stage.end_ms
     if failover.old_leader_led_again or undone_meanwhile:  # either may have ended the stage in place of the wait
         return False

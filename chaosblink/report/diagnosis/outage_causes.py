@@ -3,6 +3,10 @@
 `broken` is the verdict on that promise (an assertion about the experiment), and `figures` are those of the worst round
 (repetition) that broke it. `downtime` is always about our own writes to the database in that round, even if the promise
 is about logins or an application. A stage is one part of the writes' outage, such as the wait for a new leader.
+
+A `Diagnosis` consists of sentences for the report: what `happened`, the `causes`, a quotation from a log, the `fixes`,
+and a `next_step` in case no fix is known. A promise about a *single point* of failure asks only whether service
+survives while a server is away.
 """
 
 from __future__ import annotations
@@ -38,7 +42,12 @@ SHORTER_TIMEOUT_CAUTION = "Caution: shorter timeouts make needless failovers mor
 
 
 def diagnose_outage(broken: Verdict, figures: RoundFigures, verdicts: Sequence[Verdict], settings: Any) -> Diagnosis:
-    """Diagnose an outage. `verdicts` are all those of its fault, and `settings` are the servers', by component."""
+    """Diagnose an outage. `verdicts` are all those of its fault, and `settings` are the servers', by component.
+
+    The first draft explains the outage from the servers' side. We then say if the user's application was down for
+    longer than the database, or if the writes were in time. Last come two causes that go before all others: servers
+    that died although the fault did not hit them, and a timeout that is too long for the promise.
+    """
     downtime = downtimes_worst_first(verdicts, [figures])[0]
     diagnosis = _first_draft(broken, figures, downtime)
     if application_outage := application.outage_outlasting_store(broken, verdicts, figures):

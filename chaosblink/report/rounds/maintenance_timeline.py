@@ -3,6 +3,10 @@
 `recorded` is the recording of that command, which began at `fault_at` (ns). A store is one replicated database, and a
 server's key is `component/name`. Our observer polls each server and records `role` events; an empty role means that the
 server did not answer.
+
+Each public generator yields one kind of row: the command's output, interruptions, lost writes, new leaders, and other
+changes of a server. Our clients are named by a path such as `postgresql/fresh`, and `store_of` returns its first part.
+`counted(3, "write")` is `3 writes`.
 """
 
 from __future__ import annotations
@@ -25,8 +29,9 @@ from chaosblink.judgement.checkers.maintenance import (
 )
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.server_copies import compare_with_final_reads
-from chaosblink.judgement.checkers.spans import merge_spans
+from chaosblink.judgement.checkers.spans import Span, merge_spans
 from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS
+from chaosblink.recording.clients import Client
 from chaosblink.report.wording import component_class, component_of_store, counted
 
 OUTPUT_LINE, HARM, SERVER_CHANGE = "line", "harm", "change"
@@ -81,12 +86,7 @@ def interruption_entries(recorded: Round) -> Iterator[TimelineEntry]:
     for store, same in groupby(timing_clients(recorded), key=lambda client: store_of(client.path)):
         clients = list(same)
         spans = interruption_spans(clients, recorded.fault_at)
-        failures = (op for client in clients for op in client.operations if op.outcome != "ok")
-        failures_by_span: list[list[Operation]] = [[] for _ in spans]
-        for op in failures:  # each belongs to the last interruption that had begun by its start
-            if spans_begun := bisect_right(spans, (op.start + _ROUNDING_NS, inf)):
-                failures_by_span[spans_begun - 1].append(op)
-        for (start, end), failed in zip(spans, failures_by_span, strict=True):
+        for (start, end), failed in zip(spans, _failures_by_span(clients, spans), strict=True):
             lasted_s = (end - start) / 1e9
             what = counted(len(failed), "login" if store == LOGIN_PATH else "request") if failed else "nothing"
             name = store.removeprefix(USER_PATH_PREFIX)
@@ -94,14 +94,25 @@ def interruption_entries(recorded: Round) -> Iterator[TimelineEntry]:
             yield TimelineEntry(_seconds_since_start(recorded, start), HARM, text + errors_as_suffix(failed), lasted_s)
 
 
+def _failures_by_span(clients: list[Client], spans: list[Span]) -> list[list[Operation]]:
+    """Return the failed operations of each interruption. One belongs to the last that had begun by its start."""
+    failures = (op for client in clients for op in client.operations if op.outcome != "ok")
+    by_span: list[list[Operation]] = [[] for _ in spans]
+    for op in failures:
+        if spans_begun := bisect_right(spans, (op.start + _ROUNDING_NS, inf)):
+            by_span[spans_begun - 1].append(op)
+    return by_span
+
+
 def loss_entries(recorded: Round) -> Iterator[TimelineEntry]:
-    """Yield an entry for each cluster of lost writes, at the time when the first was acknowledged."""
+    """Yield an entry for each burst of lost writes, at the time when the first was acknowledged."""
     written = recorded.all_writes
     for store in dict.fromkeys(read.store for read in recorded.final_reads):
         copies = compare_with_final_reads(written, recorded.final_reads, store)  # one for each server
         lost_ids = {write_id for copy in copies for write_id in copy.lost + copy.lost_plain}
         times = [op.end for op in written if op.id in lost_ids]
-        for start, end in merge_spans(((at, at) for at in times), MIN_WINDOW_NS):
+        bursts = merge_spans(((at, at) for at in times), MIN_WINDOW_NS)  # a longer gap begins a new one
+        for start, end in bursts:
             writes = counted(sum(start <= at <= end for at in times), "write")
             end_s = _seconds_since_start(recorded, end)
             text = f"{store.removeprefix(USER_PATH_PREFIX)}: lost {writes}, acknowledged from now until {end_s:.1f} s"
@@ -129,7 +140,9 @@ def observed_role_changes(recorded: Round) -> Iterator[RoleChange]:
             if _role_and_identity(old) == _role_and_identity(new) or new.at <= recorded.fault_at:
                 continue
             role = new.data["role"]
-            how = "new role" if role and old.data["role"] not in ("", role) else "was away"
+            # Any other change means that the server fell silent, answered again, or was replaced in the same role.
+            switched_roles = role and old.data["role"] not in ("", role)
+            how = "new role" if switched_roles else "was away"
             text = f"{server_name(key)} is {role}" if role else f"{server_name(key)} does not answer"
             yield RoleChange(key, how, TimelineEntry(_seconds_since_start(recorded, new.at), SERVER_CHANGE, text))
 

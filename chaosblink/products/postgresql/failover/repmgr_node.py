@@ -97,24 +97,31 @@ class NodeReader:
         user, _, password = readings.strongest_account(servers)
         try:
             with readings.read_only_transaction(servers, server, (user, self.database, password)) as connection:
-                [daemon] = readings.query_rows(connection, _DAEMON_QUERY)
-                records = readings.query_rows(connection, "SELECT * FROM repmgr.nodes")
-                by_id = {row["node_id"]: row for row in records}
-                paths = servers.service.value("repmgr_conf"), by_id.get(daemon["id"], {}).get("config_file", "")
-                reads_files = bool(readings.query_rows(connection, CALLABLE_FUNCTIONS, [READ_FILE]))
-                path, conf = server_files.repmgr_conf(servers.target, server, connection, reads_files, *paths)
-                if daemon["id"] not in by_id and conf.get("node_id", "").isdecimal():  # repmgrd has not run yet
-                    daemon["id"] = int(conf["node_id"])
-                missing_files = dict(_missing_files(connection, conf)) if reads_files else {}
-                return Node(daemon, records=by_id, conf_or_empty=conf, missing_files=missing_files, conf_path=path)
+                return _read_node(servers, server, connection)
         except psycopg.OperationalError as error:
             if re.search("permission denied|pg_hba.conf", str(error)):
                 raise NotChecked("the account may not connect to repmgr's database", NEEDS_ADMINISTRATOR) from None
             raise
 
 
+def _read_node(servers: Postgresql, server: Instance, connection: Connection) -> Node:
+    [daemon] = readings.query_rows(connection, _DAEMON_QUERY)
+    records = {row["node_id"]: row for row in readings.query_rows(connection, "SELECT * FROM repmgr.nodes")}
+    users_path = servers.service.value("repmgr_conf")
+    registered_path = records.get(daemon["id"], {}).get("config_file", "")
+    may_read_files = bool(readings.query_rows(connection, CALLABLE_FUNCTIONS, [READ_FILE]))
+    # This tries those two paths, and then the usual ones.
+    path, conf = server_files.repmgr_conf(
+        servers.target, server, connection, may_read_files, users_path, registered_path
+    )
+    if daemon["id"] not in records and conf.get("node_id", "").isdecimal():  # repmgrd has not run yet
+        daemon["id"] = int(conf["node_id"])
+    missing_files = dict(_missing_files(connection, conf)) if may_read_files else {}
+    return Node(daemon, records=records, conf_or_empty=conf, missing_files=missing_files, conf_path=path)
+
+
 def command_words(command: str) -> list[str]:
-    """Return a command's words without its variables."""
+    """Return a command's words, except those with `=`. `--config-file=X` becomes `-f X`; bad quoting gives no words."""
     with suppress(ValueError):
         return [word for word in shlex.split(command.replace("--config-file=", "-f ")) if "=" not in word]
     return []
@@ -134,7 +141,7 @@ def is_usual_command(setting: str, command: str) -> bool:
 
 
 def _missing_files(connection: Connection, conf: dict[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield each command whose program, script or repmgr.conf does not exist, and a wrong data_directory."""
+    """Yield each setting that names a file which does not exist, with that file. A refused query proves nothing."""
     with suppress(NotChecked, KeyError):
         if readings.query_rows(connection, _IS_MISSING, version := f"{conf['data_directory']}/PG_VERSION"):
             yield "data_directory", version
@@ -145,16 +152,22 @@ def _missing_files(connection: Connection, conf: dict[str, str]) -> Iterator[tup
             with suppress(NotChecked):
                 if readings.query_rows(connection, _OFF_THE_PATH, bare_program[0]):
                     yield setting, f"{bare_program[0]} on repmgrd's PATH"
-        # An absolute path must exist if it is the program, follows repmgr's `-f`, or is a shell's script.
-        words = command_words(command)
-        program = PurePosixPath(words[0]).name if words else ""
-        precedes_file = ""
-        if program == "repmgr":
-            precedes_file = "-f"
-        elif program in ("sh", "bash"):
-            precedes_file = words[0]
-        for before, path in zip(["", *words], words, strict=False):
-            if before in ("", precedes_file) and re.fullmatch(r"/[\w./-]+", path):
-                with suppress(NotChecked):
-                    if readings.query_rows(connection, _IS_MISSING, path):
-                        yield setting, path
+        for path in _paths_needed_by(command):
+            with suppress(NotChecked):
+                if readings.query_rows(connection, _IS_MISSING, path):
+                    yield setting, path
+
+
+def _paths_needed_by(command: str) -> Iterator[str]:
+    """Yield the absolute paths that must exist: the program, the file after repmgr's `-f`, and a shell's script."""
+    words = command_words(command)
+    program = PurePosixPath(words[0]).name if words else ""
+    word_before_file = ""
+    if program == "repmgr":
+        word_before_file = "-f"
+    elif program in ("sh", "bash"):
+        word_before_file = words[0]
+    for previous, word in zip(["", *words], words, strict=False):
+        is_program_or_its_file = previous in ("", word_before_file)
+        if is_program_or_its_file and re.fullmatch(r"/[\w./-]+", word):
+            yield word

@@ -30,26 +30,35 @@ def restored(recorded: Round, bound: float) -> Finding:
     """Check that every store came back with all that was acknowledged before its backup, and with nothing wrong.
 
     The figure is the loss despite the backup: the time from the oldest acknowledged write that did not come back to t0,
-    in ms, at most `bound` (the recovery point).
+    in ms, at most `bound` (the recovery point). With a backup at 10 s, a first write after it at 11 s and the fault at
+    30 s, that is 19 s.
     """
     backed_up_at = {str(event.data["store"]): event.at for event in recorded.events if event.kind == "backup"}
     if not backed_up_at:
         return unknown("no backup was made in this round")
-    read = {each.store: each for each in recorded.restored}
-    if missing := [store for store in recorded.stores("all") if store not in read or not read[store].complete]:
-        why = "; ".join(read[store].why for store in missing if store in read)
-        return unknown(f"{join_names(missing)} was not read after the restore{f': {why}' if why else ''}")
-    mistakes = [fact for each in read.values() for fact in _wrong(recorded, each, backed_up_at[_product(each.store)])]
+    reads = {each.store: each for each in recorded.restored}  # the ids of the writes in each restored store
+    if missing := [store for store in recorded.stores("all") if store not in reads or not reads[store].complete]:
+        why = "; ".join(reads[store].why for store in missing if store in reads)
+        reason = f": {why}" if why else ""
+        return unknown(f"{join_names(missing)} was not read after the restore{reason}")
+    mistakes: list[Fact] = []
+    for read in reads.values():
+        mistakes += _wrong(recorded, read, backed_up_at[_product(read.store)])
     if mistakes:
         return Finding.of("fail", None, *mistakes)
-    restored_ids = {write_id for each in read.values() for write_id in each.ids}
+    return _judge_recovery_point(recorded, reads, bound)
+
+
+def _judge_recovery_point(recorded: Round, reads: dict[str, FinalRead], bound: float) -> Finding:
+    """Judge the loss of the writes between backup and fault. A store with none of our writes proves nothing."""
+    restored_ids = {write_id for each in reads.values() for write_id in each.ids}
     written = [op for op in recorded.our_writes if op.outcome == "ok" and op.end <= recorded.fault_at]
     proven = [op for op in written if op.id in restored_ids]
-    if empty := sorted(read.keys() - {store_of(op.path) for op in proven}):
+    if empty := sorted(reads.keys() - {store_of(op.path) for op in proven}):
         return unknown(f"no write to {join_names(empty)} was acknowledged before its backup, so nothing is proven")
     if not proven:
         return unknown("no store was restored, so nothing is proven")
-    lost_at = [op.end for op in written if op.id not in restored_ids and store_of(op.path) in read]
+    lost_at = [op.end for op in written if op.id not in restored_ids and store_of(op.path) in reads]
     lost_span_ms = ns_to_ms(recorded.fault_at - min(lost_at, default=recorded.fault_at))
     summary = Fact(_What.RESTORED, count=len(lost_at), of=len(proven), ms=lost_span_ms)
     return Finding.of("pass" if lost_span_ms <= bound else "fail", lost_span_ms, summary)

@@ -100,12 +100,16 @@ class BlinkChamberSetup(ZitadelAdministration):
                     "the stored secrets work",
                     RETRY_EVERY_S,
                 )
+        return self._replace_secrets(stored, ids, api_application_id)
+
+    def _replace_secrets(self, stored: dict[str, str], ids: dict[str, str], api_application_id: str) -> dict[str, str]:
+        """Generate new secrets, store them in Vault with the clients' `ids`, and return them once a login works."""
         new_secret = ids | self._retry(
             lambda: self._generate_secrets(api_application_id), "ZITADEL generates the suite's secrets"
         )
         self._retry(lambda: self._ask_vault("POST", {"data": new_secret}), "Vault stores the suite's secret")
         self._retry(lambda: self._verify_by_login(new_secret), "a test user logs in")
-        if TOKEN_EXPIRY_KEY not in stored:
+        if TOKEN_EXPIRY_KEY not in stored:  # this is the first set-up, or an old release has made the last one
             self._remove_endless_tokens()
         return new_secret
 

@@ -1,8 +1,8 @@
 """A Chaos Toolkit control that moves a fault's victim from the control plane to a worker node first.
 
-A node fault on the control plane would also hit Kubernetes itself. A run makes the move before its clients start
-(`python -m blinkchamber.cluster.move_to_worker ARGUMENTS`, in JSON), because the checkers would take it for part of the
-round.
+A node fault on the control plane would also hit Kubernetes itself. The move is a small fault of its own, such as a kill
+of the leader, and the checkers must not take it for part of the round. So `chaosblink run` makes it before the clients
+start, with `python -m blinkchamber.cluster.move_to_worker ARGUMENTS`, where ARGUMENTS are the control's, in JSON.
 
 A round is one injection of a fault under load. `victim` is a selector such as `postgresql/primary`.
 """
@@ -65,9 +65,8 @@ def before_experiment_control(context: Experiment, victim: str, fault: str = "ki
             rollback(target)
         until(lambda: component.redundant().ok and on_a_worker(victim), MOVED_S, f"{victim} is on a worker", every=1.0)
     except (ActivityFailed, PlatformError, Timeout) as error:
-        raise InterruptExecution(
-            f"{NOTHING_DONE_PREFIX}{error}"
-        ) from None  # the prefix says that the round has not begun
+        # The prefix says that the round has not begun.
+        raise InterruptExecution(f"{NOTHING_DONE_PREFIX}{error}") from None
     logger.info(f"{victim} was moved away from the control plane first")
 
 
