@@ -4,8 +4,11 @@ A team can list a broken promise (release gate) as known, with a *ceiling*: the 
 ceilings. The number of lost writes grows with the load, and the number of slow clients does not say how slow they are.
 So a loss is measured by how far from the fault it reaches, and slow service by its latency.
 
-`may_lose` is the setting of a platform file that accepts such a loss. `Harm.may_lose` names the store for which that
-setting would cover the loss, and is empty if it would not.
+This module gets one round (one injected fault) and the `Finding` of the promise's checker on it. It measures by calling
+checkers again with an infinite bound: they then fail only for reasons that no time describes.
+
+In the user's platform file, `may_lose: 1s` lets a store (a database) lose the writes within 1 s of a fault.
+`Harm.may_lose` names the store for which that setting would accept this loss, and is empty if it would not.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ from chaosblink.recording.files import EXPERIMENT, read_object
 from chaosblink.recording.verdicts import Harm
 
 CHECKERS_BROKEN_BY_LOSS = (transfers.check, transfers.reads_in_order)
-"""The checkers that object whenever writes are lost. With `may_lose`, their promises are not made."""
+"""Checkers of consistency, which lost writes break as a side effect. With `may_lose`, their promises are not made."""
 
 
 def measure(recorded: Round, promise: Promise, finding: Finding) -> Harm | None:
@@ -33,7 +36,7 @@ def measure(recorded: Round, promise: Promise, finding: Finding) -> Harm | None:
         return None
     if its_checker in (durability.check, durability.bounded_loss):
         return _harm_of_loss(recorded, promise.arguments["stores"], promise.arguments["copies"])
-    if its_checker in CHECKERS_BROKEN_BY_LOSS:
+    if its_checker in CHECKERS_BROKEN_BY_LOSS:  # the loss behind the failure gives it its time
         return Harm(ms=_harm_of_loss(recorded, stores="under-fault", copies={}).ms)
     if its_checker is service.normal_service:
         return Harm(ms=_worst_final_latency_ms(recorded))
@@ -57,25 +60,29 @@ def worst(harms: Sequence[Harm | None]) -> Harm | None:
 def _harm_of_loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
     """Return how far from the fault the writes to these stores were lost.
 
-    `stores` is a name, or `under-fault`. `copies` maps a component to the number of servers that hold its data.
+    `stores` is a name, or `under-fault` for the store that the fault hit. `copies` maps a product to the number of
+    servers that hold its data. An empty `Harm()` means that no time describes the failure.
     """
     damaged = [copy for copy in server_copies.server_copies_of(recorded, recorded.stores(stores)) if copy.lost]
     for copy in damaged:
         if server_copies.is_total_loss(recorded, copy) or copy.store in stores_that_lost_most_data(recorded):
             return Harm(total_loss=True)
-    # With an infinite bound, the checker only measures. It still does not pass if the distance would mislead.
+    # The checker does not pass if a distance would mislead, as it would if a server has ids that no client wrote.
     distance = durability.bounded_loss(recorded, inf, stores, copies, side="around")
     if not damaged or distance.verdict != "pass":
         return Harm()
+    return Harm(distance.measured, may_lose=_store_whose_setting_accepts_loss(recorded, stores, copies))
 
+
+def _store_whose_setting_accepts_loss(recorded: Round, stores: str, copies: dict[str, int]) -> str:
+    """Return the store whose `may_lose` could accept the round's loss; empty if that setting cannot."""
     is_default_kill = "default" in read_object(recorded.folder / EXPERIMENT, {}).get("tags", ())
     if stores != "under-fault":
-        return Harm(distance.measured, may_lose=stores)
+        return stores
     # After a kill in one of the default experiments, `may_lose` accepts only what was acknowledged before it.
     if is_default_kill and durability.bounded_loss(recorded, inf, stores, copies, side="before").verdict != "pass":
-        return Harm(distance.measured, may_lose="")
-    store_under_fault = recorded.led_component
-    return Harm(distance.measured, may_lose=store_under_fault)
+        return ""
+    return recorded.led_component  # the product under fault or, for a pooler, the database behind it
 
 
 def _worst_final_latency_ms(recorded: Round) -> float | None:
@@ -86,13 +93,14 @@ def _worst_final_latency_ms(recorded: Round) -> float | None:
     clients = recorded.clients.values()
     fault_began_at = service.injection_start(recorded)
     all_recovered_at = service.time_all_recovered(clients, fault_over=max(recorded.fault_at, recorded.reverted_at or 0))
+    # These clients were served worse at the end than before the fault. No errors remain, so they were slower.
     slow_clients = [
         client for client in clients if service.degradation_at_end(client, fault_began_at, all_recovered_at)
     ]
     percentiles = []
     for client in slow_clients:
-        window_start = last_window(client.operations)[0].start
-        for operations in client.by_request().values():
+        window_start = last_window(client.operations)[0].start  # the window has about its last 50 operations
+        for operations in client.by_request().values():  # each kind of request, such as `POST /pay`, by itself
             latest = service.latest_operations(operations, window_start, all_recovered_at)
             if latencies := sorted(op.end - op.start for op in latest):
                 percentiles.append(ns_to_ms(service.quantile(latencies, 0.9)))

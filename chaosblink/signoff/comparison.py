@@ -4,8 +4,15 @@
 It has a `Figure` for each promise (a release gate) in each experiment: the verdict, and the value in every round
 (repetition). Lower values are better.
 
-Each figure gets a `Change` with a word such as `worse`. The word comes from the two verdicts or from a rank test of the
-two sets of rounds, whichever gives the more serious one.
+Each figure gets a `Change` with a word such as `worse`, in three steps:
+
+1. The two verdicts give a word: a promise that passed and now fails is NEWLY_BROKEN.
+2. A rank test (Mann-Whitney) of the old rounds against the new ones gives another: WORSE, if 2.0, 2.1 and 2.2 s have
+   become about 3 s in enough rounds, although both runs pass. The more serious of the two words counts.
+3. A change that we cannot put down to the platform, as on a slower machine, is NOT_COMPARABLE.
+
+The more figures are tested, the more rounds a change needs to be significant (Holm's correction). So several functions
+take that number as `tested`.
 """
 
 from __future__ import annotations
@@ -115,22 +122,28 @@ def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
         if _can_be_ranked(old.figures.get(key), new.figures.get(key))
     }
     p_values = _corrected_p_values(rank_tests)
+
+    # Some regressions belong to the whole run, and to no figure.
     changes = [*collapsed_capacity(old, new), *lighter_load(old, new), *rules_no_longer_holding(old, new)]
-    no_longer_run = tests_no_longer_run(old, new, partial)
+    no_longer_run = tests_no_longer_run(old, new, partial)  # a change for each test that passed, and is now missing
     for key in keys:
         change = no_longer_run.get(key) or _change_by_verdicts(key, old.figures.get(key), new.figures.get(key))
         if rank_result := rank_tests.get(key):
             word, why = _word_by_rounds(old, new, key, rank_result, p_values[key], tested=len(rank_tests))
-            is_more_serious = MOST_SERIOUS_FIRST.index(word) < MOST_SERIOUS_FIRST.index(change.word)
-            if is_more_serious:
-                change = replace(change, word=word, why=why or change.why)
-            change = replace(change, ranked=rank_result, p=p_values[key])
+            change = replace(_with_more_serious_word(change, word, why), ranked=rank_result, p=p_values[key])
         elif change.word == NO_CHANGE and _hides_slowdown(change, tested=len(rank_tests)):
             change = replace(change, word=TOO_FEW_ROUNDS)
+        # Older releases did not count hanging ("held") requests as an outage, so their outages look shorter.
         if change.has_two_rules and change.word in (WORSE, NEWLY_BROKEN, BETTER):
             change = replace(change, word=NOT_COMPARABLE, why="only one of the runs counted held requests as an outage")
         changes.append(change)
     return Comparison(old, new, sorted(changes, key=lambda change: MOST_SERIOUS_FIRST.index(change.word)))
+
+
+def _with_more_serious_word(change: Change, word: str, why: str) -> Change:
+    """Return the change with this word if it is more serious than the present one; otherwise unchanged."""
+    is_more_serious = MOST_SERIOUS_FIRST.index(word) < MOST_SERIOUS_FIRST.index(change.word)
+    return replace(change, word=word, why=why or change.why) if is_more_serious else change
 
 
 def _corrected_p_values(rank_tests: dict[str, RankTestResult]) -> dict[str, float]:
@@ -169,7 +182,10 @@ def _round_counts(baseline: Snapshot, experiments: Collection[str]) -> list[int]
 
 
 def _is_likely_to_vary(figure: Figure) -> bool:
-    """Return whether a figure is a measured time, or another measurement that has already varied."""
+    """Return whether a figure is a measured time, or another measurement that has already varied.
+
+    A figure is `sampled` if each round measures it anew, unlike a setting.
+    """
     return figure.is_time or (figure.sampled and len(set(figure.measured_values)) > 1)
 
 
@@ -225,11 +241,12 @@ def _word_by_rounds(
 ) -> tuple[str, str]:
     """Return the word that a figure's rounds earn, and the reason if it is not the rank test.
 
-    `tested` is the number of figures that went through that test.
+    The test's `shift` is the median difference between a new and an old round. Beside the test, two simple rules find
+    slowdowns that it misses: a doubling in few rounds, and a few very slow rounds.
     """
     before, now = old.figures[key], new.figures[key]
     old_median = max(median(before.measured_values), 1)  # at least 1, because it is a divisor
-    growth_factor = 1 + rank_result.shift / old_median
+    growth_factor = 1 + rank_result.shift / old_median  # 1.5 if 2 s has become 3 s
     is_about_rejoining = _REJOIN_MARK in key
     why = ""
     if p <= ALPHA and slowdown.is_large_shift(before, rank_result):
@@ -251,7 +268,7 @@ def _word_by_rounds(
 
 
 def _hides_slowdown(change: Change, tested: int) -> bool:
-    """Return whether an unchanged time has too few rounds. Equal times prove no more than different ones."""
+    """Return whether a time that skipped the rank test, such as 0 ms in every round, has too few rounds for it."""
     if not (change.old and change.old.is_time and change.new and change.new.is_time):
         return False
     return not has_enough_rounds(len(change.old.measured_values), len(change.new.measured_values), max(tested, 1))
@@ -259,12 +276,14 @@ def _hides_slowdown(change: Change, tested: int) -> bool:
 
 def _cause_outside_platform(old: Snapshot, new: Snapshot, key: str, word: str, growth_factor: float) -> str:
     """Return a cause outside the platform that may have multiplied a time by `growth_factor`; empty without one."""
-    promise = key.partition("/")[2]
+    # First, our own clients may have differed.
+    promise = key.partition("/")[2]  # the key is `experiment/promise`
     if "login" in promise and differences.has_other_logins(old, new):
         return f"logins went through {old.logins_through}, now through {new.logins_through}"
     if word in (WORSE, BETTER) and (other_rates := differences.in_rates(old, new)):
         return other_rates
 
+    # Otherwise, it may be the machine. `configured_ms` is the longest outage that the servers' timeouts allow.
     experiment = new.figures[key].experiment
     unrecorded = Experiment(title="", answers={})
     before = old.experiments.get(experiment, unrecorded)
@@ -278,6 +297,7 @@ def _cause_outside_platform(old: Snapshot, new: Snapshot, key: str, word: str, g
     machine_slowdown = slowdown.machine_slowdown(before, now)
     if machine_slowdown is None:
         return ""
+    # If the same work took 1.2 times as long, the machine explains times that are up to 1.44 times as long.
     machine_factor = machine_slowdown**slowdown.QUEUEING_EXPONENT
     explains_rise = word == WORSE and machine_factor >= growth_factor
     explains_fall = word == BETTER and machine_factor <= growth_factor

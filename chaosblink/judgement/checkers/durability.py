@@ -4,7 +4,11 @@ Both judge one round: one injected fault, which took effect at t0. Every write s
 test, and each server's ids are read at the end. A `ServerCopy` lists what is wrong on one server of a *store* (a
 replicated database): the `lost` ids, and the `unexpected` ones, which were refused, never written or stored twice.
 
-Some rounds promise only the writes that wait for a replica. The others are *plain*, and their loss is only reported.
+Some rounds on Redis promise only the writes that `WAIT` has confirmed. The loss of the other, *plain* writes is only
+reported. Each store's size is measured before and after the fault too, which shows whether *older* data is gone.
+
+A `Finding` has a verdict, a figure, and reasons. The user can waive a failure up to some figure, so a failure that its
+figure would understate gets None.
 """
 
 from __future__ import annotations
@@ -48,7 +52,7 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     if not checked_stores:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
     server_copies = server_copies_of(recorded, checked_stores)
-    wrong = {write_id for copy in server_copies for write_id in copy.wrong}
+    wrong = {write_id for copy in server_copies for write_id in copy.wrong}  # lost or unexpected on any server
     if len(wrong) > bound:
         why = "; ".join([*describe_partial_losses(server_copies), *(str(copy) for copy in server_copies if copy.wrong)])
         return Finding("fail", len(wrong), why, facts=[*_facts_about_damage(server_copies)])
@@ -64,7 +68,7 @@ def _evidence_of_no_loss(recorded: Round, stores: list[str], server_copies: list
     """Say how many writes were found on how many servers."""
     writes = sum(copy.acknowledged for copy in server_copies if copy.role in LEADER_ROLES)
     reads = [read for store in stores for read in last_read_per_server(recorded.final_reads, store)]
-    if inferred := [read.instance for read in reads if read.inferred]:
+    if inferred := [read.instance for read in reads if read.inferred]:  # such as some standbys of Vault
         read_directly = len(server_copies) - len(inferred)
         seen = f"{writes} acknowledged writes found on {read_directly} of {len(server_copies)} servers"
         weaker = (
@@ -85,12 +89,9 @@ def _evidence_of_no_loss(recorded: Round, stores: list[str], server_copies: list
 
 
 def _failure_if_data_vanished(recorded: Round, stores: list[str]) -> Finding | None:
-    """Return the failure if a store has lost most of its older data. It has no figure, so no waiver can bound it."""
-    gone = [
-        clause
-        for store, clause in stores_that_lost_most_data(recorded, beyond_turnover=True).items()
-        if store in stores
-    ]
+    """Return the failure if a store has lost most of its older data, beyond what caches and queues explain."""
+    clauses_by_store = stores_that_lost_most_data(recorded, beyond_turnover=True)
+    gone = [clause for store, clause in clauses_by_store.items() if store in stores]
     return Finding.of("fail", None, Fact(What.VANISHED, detail="; ".join(gone))) if gone else None
 
 
@@ -117,7 +118,7 @@ def _weaker_evidence(detail: str) -> Fact:
 
 
 def evidence_caveats(recorded: Round, stores: list[str]) -> Iterator[Fact]:
-    """Yield why the evidence is weaker: victims that were not read, and writes that had no id."""
+    """Yield why a pass is weaker: a server that was hit could not be read, or a library's writes had no id."""
     reads = [read for store in stores for read in last_read_per_server(recorded.final_reads, store)]
     if unread_victims := [read.instance for read in reads if read.instance in recorded.settings.get("not_back", ())]:
         yield _weaker_evidence(f" without {join_names(unread_victims)}, which did not come back and could not be read")
@@ -161,19 +162,23 @@ def bounded_loss(
     server_copies = server_copies_of(recorded, checked_stores)
     has_unexpected_ids = any(copy.unexpected for copy in server_copies)
     lost = {write_id for copy in server_copies for write_id in copy.lost}
+    # `on_wrong_side` counts the lost writes on the side of the fault on which none may be lost.
     farthest_ms, on_wrong_side = loss_distance(recorded, lost, allowed_side=side)
     summary = _loss_summary(recorded, server_copies, lost)
     facts = list(_facts_about_damage(server_copies))
     unmeasured_failure = Finding("fail", None, summary, facts=facts)
 
-    if farthest_ms == inf:
+    # 1. Fail for a loss that no bound can allow.
+    if farthest_ms == inf:  # in a round with many faults, a store that none of them hit has lost writes
         return unmeasured_failure.plus("no fault hit that store")
+    # If our own writes were lost too, a store that has lost most of its data fails even if caches might explain that.
     emptied = stores_that_lost_most_data(recorded) if lost else {}
     if clauses := [clause for store, clause in emptied.items() if store in checked_stores]:
         return unmeasured_failure.plus(f"older data is gone too: {'; '.join(clauses)}")
     if failure := _failure_if_data_vanished(recorded, checked_stores):
         return failure
 
+    # 2. Fail for a loss beyond the bound or on the wrong side, and for ids that should not be there.
     extent = f"{summary}, up to {farthest_ms:g} ms {side} the fault"
     if has_unexpected_ids or farthest_ms > bound or on_wrong_side:
         why = f"{extent} (allowed: {bound:g} ms)"
@@ -182,8 +187,13 @@ def bounded_loss(
             why += f"; {on_wrong_side} of them {other_side} the fault, where none may be lost"
         figure = None if has_unexpected_ids or on_wrong_side else farthest_ms  # the distance says nothing about these
         return Finding("fail", figure, why, facts=facts)
+
+    # 3. The loss is within the bound. But if it includes our first write, we cannot see how far back it reaches.
+    # The rounds of older releases lack this rule.
     if recorded.rules.total_loss_fails and any(copy.lost and is_total_loss(recorded, copy) for copy in server_copies):
         return unmeasured_failure.plus("even our first write is gone, so older data may be gone too")
+
+    # 4. Pass, if the final reads are complete enough to prove it.
     if gaps := [gap for store in checked_stores for gap in gaps_in_final_reads(recorded, store, copies)]:
         return unknown("; ".join(gaps))
     return Finding("pass", farthest_ms, extent, facts=facts).plus(*evidence_caveats(recorded, checked_stores))
@@ -198,6 +208,7 @@ def _loss_summary(recorded: Round, server_copies: list[ServerCopy], lost: set[st
         for problem, ids in copy.unexpected_by_problem.items()
         if ids
     ]
+    # Our direct writer bypasses every proxy, so users need not share its losses. We name their number.
     lost_by_route = Counter(describe_route(op.path) for op in recorded.all_writes if op.id in lost)
     direct = f" ({lost_by_route[BY_DIRECT_WRITER]} {BY_DIRECT_WRITER})" if lost_by_route[BY_DIRECT_WRITER] else ""
     total = f"{len(lost)} of {acknowledged} acknowledged writes lost{direct}"

@@ -1,8 +1,15 @@
 """The checkers that compare a client's time without service with a bound.
 
-They judge one round, whose fault took effect at t0. A path names one client and its route, such as `vault/fresh`.
-`client_outage` measures the `Outage`, whose `failures` say when operations were bad: a client may be served between its
-failures, or hang without any. A time is "not timed" if our clients probed too rarely to tell whether it kept its bound.
+They judge one round, whose fault took effect at t0. A path names one client and its route, such as `vault/fresh`. A
+`Finding` has a verdict, a figure (None if it could not be measured), and `Fact`s, each of which becomes a sentence.
+
+An `Outage` has two measures. Its `ms` is the time in which no operation succeeded, whether they failed or hung. Its
+`failures` tell for how long operations kept failing, even between successes. The bound applies to the first, unless
+only the second exceeds it: with a bound of 5 s, an outage of 2 s whose failures go on until 9 s is judged as 9 s.
+A bound of 0 promises that nothing fails, so only failures count. The same holds for the rounds of older releases, which
+lack the rule `counts_held_requests`.
+
+A time is "not timed" if our clients probed too rarely to tell whether it kept its bound.
 """
 
 from __future__ import annotations
@@ -28,11 +35,15 @@ def check(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
 
 
 def _clients_of_paths(recorded: Round, paths: Sequence[str]) -> list[Client]:
+    """Return the clients that these paths name. A path may have placeholders such as `{store}`."""
     return [client for path in paths for client in recorded.clients_for(recorded.fill_placeholders(path))]
 
 
 def worst_finding(findings: Sequence[Finding]) -> Finding:
-    """Combine several findings: the worst verdict with all its reasons, and the largest figure unless one lacks it."""
+    """Combine several findings into one, with the worst verdict and all reasons for that verdict.
+
+    Its figure is the largest of all. It has none if any finding has none.
+    """
     verdict: Judgement = min((finding.verdict for finding in findings), key=WORST_FIRST.index, default="unknown")
     worst = [finding for finding in findings if finding.verdict == verdict]
     figures = [finding.measured for finding in findings if finding.measured is not None]
@@ -46,30 +57,38 @@ def judge_outage(recorded: Round, client: Client, bound: float, fault_ended_at: 
     counts_from_t0 = fault_ended_at is None
     since = recorded.fault_at if fault_ended_at is None else fault_ended_at
     outage = outage_of(client, since)
-    ms = outage.total_ms_for_bound(recorded, bound)
+    ms = outage.total_ms_for_bound(recorded, bound)  # the one of its two measures to which the bound applies
     errors = group_errors(op for op in client.operations if op.end > since)
     complaint = partial(Fact, clients=[client.title], ms=ms, limit_ms=bound, errors=errors)
 
+    # 1. The client was not back when the recording ended, so `ms` is only a lower bound.
     if not outage.ended:
-        return Finding.of(
-            "fail" if ms > bound else "unknown", None, complaint(What.NOT_BACK, detail=outage.failures.why)
-        )
+        verdict: Judgement = "fail" if ms > bound else "unknown"
+        return Finding.of(verdict, None, complaint(What.NOT_BACK, detail=outage.failures.why))
+
+    # 2. It was still down when we undid the fault, so the platform did not recover by itself.
     if counts_from_t0 and (fate := fate_if_down_at_undo(recorded, client)):
         return Finding.of("fail", ms, complaint(What.DOWN_AT_UNDO, needed_undo=fate == BACK_ONLY_AFTER_UNDO))
-    if outage.ms <= bound < ms:  # the outage was short, but failures went on
+
+    # 3. Its outage was short enough, but failures went on for too long.
+    if outage.ms <= bound < ms:
         return compare_with_bound(client, ms, bound, complaint(What.UNSTEADY, was_ms=outage.ms))
 
-    # The verdict now depends only on `ms`. The rest chooses the sentence: "was back after" or "was unavailable for".
+    # In the last two cases, `sentence` affects only the wording: "was back after" or "was unavailable for".
     back_after_ms = _first_back_after_ms(recorded, outage, bound)
     sentence = What.BACK if counts_from_t0 else What.BACK_AFTER_END
+
+    # 4. Its outage was too long.
     if ms > bound:
         if counts_from_t0 and ms == back_after_ms:
             sentence = What.UNAVAILABLE
         return compare_with_bound(client, ms, bound, complaint(sentence, was_ms=back_after_ms))
+
+    # 5. Its outage was within the bound. That counts only if the client made enough operations.
     if why := why_too_few_operations(recorded, client.path, outage.failures.recovered_at):
         return unknown(why)
     if recorded.rules.counts_held_requests and counts_from_t0 and ms != back_after_ms:
-        sentence = What.UNAVAILABLE
+        sentence = What.UNAVAILABLE  # the outage was not a single interruption from t0 on
     return compare_with_bound(client, ms, bound, Fact(sentence, [client.title], ms=ms, was_ms=back_after_ms))
 
 
@@ -84,8 +103,8 @@ def _first_back_after_ms(recorded: Round, outage: Outage, bound: float) -> float
 def compare_with_bound(client: Client, ms: float, bound: float, fact: Fact | str) -> Finding:
     """Compare a time without service with its bound.
 
-    If the client probes rarely, the time is uncertain by `blind_interval_ms`. If that could tip the result, the finding
-    is not timed.
+    If the client probes less than once a second, `blind_interval_ms` is its interval, and otherwise 0. The time is
+    uncertain by that much. With a probe every 2 s and a bound of 5 s, 8 s fails, 6 s is not timed, and 4 s passes.
     """
     if ms - client.blind_interval_ms > bound:
         return Finding.of("fail", ms, fact)
@@ -136,7 +155,10 @@ def after_heal(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
 
 @checks(kind=Kind.SETTINGS, has_formula=True, sampled=False)
 def configured(recorded: Round, bound: float) -> Finding:
-    """Check that the component's outage formula, filled in with the live settings, gives at most `bound` ms."""
+    """Check that the servers' timeouts allow an outage of at most `bound` ms.
+
+    Before the fault, the round has added them up by the product's formula, and stored the sum in round.json.
+    """
     ms = configured_outage_ms(recorded)
     if ms is None:
         return unknown(f"round.json has no configured bound for {recorded.component}")

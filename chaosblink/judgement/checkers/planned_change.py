@@ -1,8 +1,11 @@
 """Checks that a planned switchover costs less downtime than a crash of the same leader in the same run.
 
-Unlike other checkers, it reads all rounds of both experiments, and compares their medians. A time is "not timed" if it
-missed its bound, but our own machine was too slow to blame the platform. The run may then repeat the round, and the
-original and its repeats are *attempts*. A round's folder is `<run>/<experiment>/round-<number>`.
+A round is one injection of a fault, and is recorded in `<run>/<experiment>/round-<number>`. Other checkers judge one
+round. This one reads all rounds of both experiments from their folders, and compares the median downtimes.
+
+Our own machine can lengthen a downtime: it may be *slow* for a while, or our measuring clients may *stall*. A missed
+bound that this explains is "not timed" instead of a failure. The run may then repeat the round under a new number, and
+the original and its repeats are *attempts*.
 """
 
 from __future__ import annotations
@@ -37,7 +40,10 @@ ALWAYS_ALLOWED_MS = 1500.0
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.COMPARISON, sampled=False)
 def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str) -> Finding:
-    """Check that the median outage of writes is at most 1.5 s, or `bound` % of that in the experiment `crash`."""
+    """Check that the median outage of writes is at most 1.5 s, or `bound` % of that in the experiment `crash`.
+
+    `recorded` is any round of the switchover, and `paths` name the writing clients, as in `postgresql/fresh`.
+    """
     experiment_folder = recorded.folder.parent
     crash_folder = experiment_folder.parent / crash
     if not crash_folder.is_dir():
@@ -58,9 +64,11 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     summary += f" (allowed: {bound:g} % or {ALWAYS_ALLOWED_MS / 1000:g} s)"
     allowed_ms = max(crash_ms * bound / 100, ALWAYS_ALLOWED_MS)
     fact = Fact(What.SHARE_OF_CRASH, ms=planned_ms, was_ms=crash_ms, limit_ms=allowed_ms, detail=summary)
+    # The limit grows by the time for which the machine was slow, but at most doubles.
     allowed_on_slow_machine = extended_bound_ms(allowed_ms, median(each.slow_or_stalled_ms for each in switchovers))
     if planned_ms <= allowed_on_slow_machine:
         return Finding.of("not timed", percent, fact, "the machine was slow meanwhile")
+    # A machine without spare CPU is an excuse too, if it affected every round from the median up.
     slower_half = [each for each in switchovers if each.ms >= planned_ms]
     if all(each.no_idle_cpu for each in slower_half):
         return Finding("not timed", percent, too_small=True).plus(fact, MACHINE_TOO_SMALL_TEXT)
@@ -79,12 +87,13 @@ class _Downtime:
     stalled_ms: float
     """The part of it in which our clients stood still."""
     clients_were_late: bool
+    """Whether our clients fell behind their schedule in this round."""
     no_idle_cpu: bool
     """Whether the machine was slow and had no idle CPU meanwhile."""
     cores_were_full: bool
     """Whether its cores were full before the fault."""
     outline: Round
-    """The round without its recordings."""
+    """The round without its large recordings. It tells which attempt this is."""
 
 
 def _without_stalls(crashes: list[_Downtime]) -> list[_Downtime]:
@@ -102,21 +111,28 @@ def _downtimes_of_experiment(experiment: Path, paths: tuple[str, ...]) -> list[_
     downtimes = [
         downtime for folder in sorted(experiment.glob("round-*")) if (downtime := _downtime_of_round(folder, paths))
     ]
+    # An attempt does not count if its recording is incomplete, or if a repeat has replaced it.
     left_out = superseded_round_numbers(each.outline for each in downtimes)
     return [_prefer_timed_attempt(each, downtimes) for each in downtimes if each.outline.number not in left_out]
 
 
 def _prefer_timed_attempt(downtime: _Downtime, all_downtimes: list[_Downtime]) -> _Downtime:
-    """Return an earlier attempt in place of a repeat, if only the repeat's outage fell on a slow machine."""
+    """Return the downtime itself, unless it is a repeat on a slow machine and a better attempt exists.
+
+    Suppose that round 7 repeats round 2. If the machine was slow during the outage of round 7, but not during that of
+    round 2, then round 2 has the better measurement.
+    """
     repeat = downtime.outline
-    repeats_a_slow_round = repeat.settings.get("retimes")
-    # Rounds that an older release recorded lack the rule `counts_held_requests`, and keep the verdict that they had.
-    if not (repeat.rules.counts_held_requests and repeats_a_slow_round and downtime.slow_or_stalled_ms):
+    if not repeat.rules.counts_held_requests:  # an older release recorded it, and its verdict must not change
         return downtime
+    repeats_a_slow_round = repeat.settings.get("retimes")
+    if not repeats_a_slow_round or not downtime.slow_or_stalled_ms:
+        return downtime
+    repeated_number = repeat.repeats  # 2 in the example
     for attempt in all_downtimes:
-        original = attempt.outline.repeats or attempt.outline.number
-        is_incomplete = "own_trouble" in attempt.outline.settings
-        if original == repeat.repeats and not attempt.slow_or_stalled_ms and not is_incomplete:
+        is_of_same_round = (attempt.outline.repeats or attempt.outline.number) == repeated_number
+        is_incomplete = "own_trouble" in attempt.outline.settings  # our recorder died, or our disk was full
+        if is_of_same_round and not attempt.slow_or_stalled_ms and not is_incomplete:
             return attempt
     return downtime
 
@@ -125,16 +141,18 @@ def _prefer_timed_attempt(downtime: _Downtime, all_downtimes: list[_Downtime]) -
 def _downtime_of_round(folder: Path, paths: tuple[str, ...]) -> _Downtime | None:
     """Return a round's downtime; None if it was not measured."""
     recorded = load(folder)
-    if recorded.t0 is None or recorded.why_unusable(HISTORY, TIMELINE):
+    if recorded.t0 is None or recorded.why_unusable(HISTORY, TIMELINE):  # t0 is when the fault took effect
         return None
+    # A path may have placeholders such as `{store}`. Its first client is our own; for logins, Locust may follow.
     clients = [recorded.clients_for(recorded.fill_placeholders(path))[0] for path in paths]
     outages = [outage_of(client, recorded.t0) for client in clients]
     if not all(outage.failures.recovered for outage in outages):
         return None
-    # With `counts_held_requests`, operations that hang count as downtime. Without it, only those that fail do.
-    spans_by_path = [
-        outage.spans if recorded.rules.counts_held_requests else outage.failures.spans for outage in outages
-    ]
+    if recorded.rules.counts_held_requests:  # operations that hang count as downtime
+        spans_by_path = [outage.spans for outage in outages]
+    else:  # older releases counted only those that failed
+        spans_by_path = [outage.failures.spans for outage in outages]
+    # The worst client's interruptions, on the clock of the machine's recording, so that we can intersect the two.
     downtime = max((spans_to_clock_ns(spans, recorded.t0) for spans in spans_by_path), key=total_ms)
     return _Downtime(
         ms=total_ms(downtime),

@@ -2,6 +2,10 @@
 
 The experiment takes some servers (its victims) away for a planned time, and then undoes that fault. Only the service at
 the end of that time counts, so a failover may take as long as it needs.
+
+A checker judges one recorded round, and returns a `Finding` with a verdict and a figure (`measured`). This one builds
+on three other checkers, which it calls with a bound of 0. The round's `hold_ended_at` is when we began to undo the
+fault (ns). A client's *last window* is about its last 50 operations.
 """
 
 from __future__ import annotations
@@ -24,13 +28,15 @@ from chaosblink.recording.files import HISTORY, HOLD, STOCK_WRITES, TIMELINE
 def served_without(recorded: Round, bound: float, accepted: bool = False) -> Finding:
     """Check that at most `bound` clients had no service, or kept failing, when the fault was undone.
 
-    With `accepted`, any number of them passes. The finding has a figure only if the round shows the effect of losing
-    the victims. A figure of 0 means that they are not a single point of failure.
+    With `accepted`, the user tolerates this single point of failure, so any number of them passes. The figure is the
+    number of such clients. It is None if the round proves nothing, so 0 means that users do not need the victims.
     """
     if why := next(_gaps_in_evidence(recorded), ""):
         return unknown(why)
     assert recorded.hold_ended_at is not None
-    finding = unaided.recovers_unaided(recorded, bound=0)  # its figure counts the clients without any service
+
+    # 1. Count the clients without any service. If there are none, count those that still fail now and then.
+    finding = unaided.recovers_unaided(recorded, bound=0)
     clients_at_undo = [service.client_until(each, recorded.hold_ended_at) for each in recorded.clients.values()]
     if finding.verdict != "fail":
         errors = [fact for client in clients_at_undo if (fact := _recent_errors(client))]
@@ -38,9 +44,12 @@ def served_without(recorded: Round, bound: float, accepted: bool = False) -> Fin
             why = f"at the end of the fault, {join_names([str(fact) for fact in errors])}"
             finding = Finding("fail", len(errors), why, facts=errors)
 
+    # 2. If any client was affected, the finding is a failure so far. It passes if so many are allowed.
     if affected_clients := finding.measured:
         is_allowed = accepted or affected_clients <= bound
         return replace(finding, verdict="pass") if is_allowed else finding
+
+    # 3. No client was seen to be affected. That counts only if each of them has shown good service.
     if doubts := [why for client in clients_at_undo if (why := _why_service_is_unproven(recorded, client))]:
         return unknown(f"at the end of the fault, {join_names(doubts)}")
     return finding
@@ -66,7 +75,8 @@ def _gaps_in_evidence(recorded: Round) -> Iterator[str]:
     if not recorded.clients:
         yield "no client was recorded"
     for client in recorded.clients.values():
-        if why := service.errors_in_last_window(service.client_until(client, service.injection_start(recorded))):
+        before_fault = service.client_until(client, service.injection_start(recorded))
+        if why := service.errors_in_last_window(before_fault):
             yield f"before the fault, {why}"
 
 

@@ -1,11 +1,19 @@
 """Decides a run's exit code from its folder alone.
 
-`decide` gathers the verdicts, the options and whatever may excuse a failure, and hands them to `outcome_rules`.
-`report.outcome_words` puts the result into sentences.
+A promise is a release gate, such as "writes are back within 8 s", and its checker is the function that tests it. A
+verdict is the result of one promise in one experiment, and its `key` is `experiment/promise`.
 
-A verdict is the result of one promise (release gate) in one experiment, and its `key` is `experiment/promise`. Three
-options may excuse a failure: `--known` lists accepted failures, `--confirm` runs failed experiments a second time, and
-`--slow-machine` accepts late times.
+`decide` works in three steps:
+
+1. It reads the `Grounds` from the folder: the verdicts, the options, and whatever may excuse a failure.
+2. `outcome_rules` gives each verdict a `Consequence` (it fails the run, or is excused), and the run its exit code.
+3. The `Outcome` holds both, for the report and the commands.
+
+Three options of `chaosblink run` may excuse a failure: `--known` lists accepted failures, `--confirm` runs failed
+experiments a second time, and `--slow-machine` accepts late times.
+
+Later, `chaosblink report --promises FILE` may judge the same recordings by other promises. Those are then *in force*,
+and the run's own promises are *replaced*.
 """
 
 from __future__ import annotations
@@ -43,28 +51,33 @@ class Grounds:
 
     verdicts: list[Verdict]
     unreadable: list[str]
-    """Why there are no verdicts."""
+    """If the verdicts could not be read, the reasons."""
     failures: list[RunFailure]
     """What fails the run besides its verdicts, such as an interruption."""
     slow_machine: bool
+    """Whether the user gave `--slow-machine`."""
     failed_first_run: str
     """The run that this one repeats for `--confirm`; empty for a first run."""
     left_out: Collection[str]
     """The experiments that were not run."""
     day: date
+    """The day of the run, on which the entries of `--known` must be valid."""
     circumstances: Circumstances
+    """The stored record from which `entries`, `passed_again` and some of the `failures` come."""
 
     promises: dict[str, Promise]
+    """The promises in force, by id."""
     checkers: dict[str, str]
     """The checker of each promise, including those that `report --promises` has replaced."""
     other_promises: str
     """The file that `report --promises` named; empty if the run's own promises judge it."""
     overruled: list[Verdict]
-    """The failures by the run's own promises, if that file judges them differently. `sign` needs waivers for them."""
+    """The failures by the run's own promises that this file judges differently. A signer must still waive them."""
 
     entries: list[KnownFailure]
     """The entries of `--known` that have not expired."""
     known: known.Matches
+    """The failures that these entries list: `covered`, or `above_ceiling` if worse than their entry allows."""
     passed_again: set[str]
     """Each `experiment/promise` that the second run of `--confirm` kept."""
 
@@ -98,7 +111,7 @@ class Outcome:
 
     @cached_property
     def failing(self) -> list[str]:
-        """The keys of those, and of the failures of the run itself."""
+        """The keys of `failing_promises`, and of the failures of the run itself."""
         return [each.key for each in (*self.failing_promises, *self._failures_of_the_run())]
 
     @property
@@ -120,10 +133,14 @@ class Outcome:
     def _failures_of_the_run(self) -> list[Verdict]:
         """Return a verdict for each failure that belongs to no promise, such as an interruption."""
         failures = [*self.grounds.failures]
+        # A run that has judged nothing must not pass. If our machine was too slow, a verdict already fails it.
         if self.decision.nothing_judged and not self.decision.too_slow:
             why = "; ".join(self.grounds.unreadable) or "no promise was kept or broken"
             failures.append(RunFailure(RUN_IS_JUDGED_ID, "The run was judged", why))
-        verdicts = (Verdict.without_figures("", each.id, each.sentence, each.verdict, each.why) for each in failures)
+        no_experiment = ""
+        verdicts = (
+            Verdict.without_figures(no_experiment, each.id, each.sentence, each.verdict, each.why) for each in failures
+        )
         return [replace(each, measured=Measured(n=None)) for each in verdicts]
 
 
@@ -135,7 +152,7 @@ def decide(folder: Path, verdicts: list[Verdict] | None = None) -> Outcome:
 
 
 def not_confirmed(first: Outcome, second: Outcome, repeated: Collection[str]) -> list[str]:
-    """Return the failures in the `repeated` experiments that the second run of `--confirm` has seen to be kept."""
+    """Return the keys that failed the first run, but passed when `--confirm` ran the `repeated` experiments again."""
     if second.code:  # the second run failed too
         return []
     kept = {each.key for each in second.verdicts if each.verdict == PASS}
@@ -145,23 +162,28 @@ def not_confirmed(first: Outcome, second: Outcome, repeated: Collection[str]) ->
 
 
 def _rule_input(verdict: Verdict, grounds: Grounds) -> RuleInput:
+    """Return what the rules need to know about one verdict."""
     checker = grounds.checkers.get(verdict.promise)
+    # A verdict is "not timed" if it was late while our machine was slow. We ask about it as if it had failed.
+    only_late = verdict.verdict in (FAIL, NOT_TIMED) and reruns.failed_only_on_time(FAIL, verdict.measured, checker)
+    # A run proves nothing unless our machine carried the platform, the fault took effect, and the data is intact.
+    essential = verdict.promise == MACHINE_CARRIES_ID or checker in checker_names_of_kind(Kind.PROOF, Kind.LOSS)
     return RuleInput(
         verdict.verdict,
         known=verdict.key in grounds.known.covered,
         above_ceiling=verdict.key in grounds.known.above_ceiling,
         passed_again=verdict.key in grounds.passed_again,
-        only_late=verdict.verdict in (FAIL, NOT_TIMED) and reruns.failed_only_on_time(FAIL, verdict.measured, checker),
-        too_small=verdict.measured.too_small,
-        essential=verdict.promise == MACHINE_CARRIES_ID or checker in checker_names_of_kind(Kind.PROOF, Kind.LOSS),
+        only_late=only_late,
+        too_small=verdict.measured.too_small,  # our machine was slow and had no idle CPU
+        essential=essential,
         own_test=verdict.component == OWN_TESTS_LABEL,
         experiment=verdict.experiment,
-        follows_promises=verdict.measured.follows_promises,
+        follows_promises=verdict.measured.follows_promises,  # a user's test that only repeats a promise's verdict
     )
 
 
 def _read_grounds(folder: Path, verdicts: list[Verdict] | None) -> Grounds:
-    unreadable: list[str] = []
+    unreadable: list[str] = []  # `verdicts_of` appends to it
     verdicts = verdicts_of(folder, unreadable) if verdicts is None else verdicts
     run = read_run(folder)
     stored = circumstances.read(folder)
@@ -211,7 +233,10 @@ def _asked_for_but_not_run(run: Run) -> list[RunFailure]:
 
 
 def _day_of_run(run: Run) -> date:
-    """Return the day on which the run or its last shard began, in UTC, so that its outcome does not change later."""
+    """Return the day on which the run began, in UTC. With today's date, its outcome would change as entries expire.
+
+    If the run was combined from several shards, the latest of them counts.
+    """
     facts_of_shards = run.facts_with_shards
     try:
         return max(datetime.fromisoformat(str(facts.get("wall"))).astimezone(UTC).date() for facts in facts_of_shards)

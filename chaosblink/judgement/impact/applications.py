@@ -1,6 +1,7 @@
 """Works out what a fault did to each of the user's own applications, over all rounds of its experiment.
 
-Each application is probed through a path that begins with USER_PATH_PREFIX, and gets a row of its own in the report.
+Each application gets a row of its own in the report. Our client that probes it is known by its *path*, such as
+`http-checkout/write`. Its writes are counted under the path's first part, which is called its *store*.
 
 An experiment injects one fault in several rounds, and a `MeasuredRound` has the figures of one. A `Verdict` is the
 result of one promise (a checker function with a bound) over all rounds.
@@ -26,14 +27,19 @@ from chaosblink.recording.verdicts import NOT_RUN, Verdict, worst_judgement
 
 @dataclass(frozen=True, slots=True)
 class ApplicationImpact:
-    """One of the user's paths, or the locustfile, with its worst verdicts about service and about loss."""
+    """One application's row. The user's locustfile counts as one application."""
 
     path: str
     service: Verdict | None
+    """The worst verdict among the promises about this path; None without such a promise."""
     time: OutageTime
+    """Its time without service in the worst round."""
     after: Aftermath
+    """What else went wrong: it stayed slow, kept failing, or returned only after we undid the fault."""
     loss: Verdict | None
+    """The worst verdict among the promises about its data; None without such a promise."""
     writes: StoreTotals
+    """The counts of its writes, summed over all rounds."""
 
     @property
     def service_verdict(self) -> str:
@@ -43,35 +49,34 @@ class ApplicationImpact:
 
 def application_impacts(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> list[ApplicationImpact]:
     """Return the impact on each of the user's paths."""
-    with_paths = [
-        measured_round.recorded
-        for measured_round in rounds
-        if isinstance(measured_round.recorded.settings.get("paths"), dict)
-    ]
-    paths = dict.fromkeys(path for recorded in with_paths for path in recorded.paths())
-    return [_application_impact(path, verdicts, rounds) for path in paths if path.startswith(USER_PATH_PREFIX)]
+    all_paths: list[str] = []
+    for measured in rounds:
+        has_recorded_its_paths = isinstance(measured.recorded.settings.get("paths"), dict)
+        if has_recorded_its_paths:
+            all_paths += measured.recorded.paths()
+    application_paths = [path for path in dict.fromkeys(all_paths) if path.startswith(USER_PATH_PREFIX)]
+    return [_application_impact(path, verdicts, rounds) for path in application_paths]
 
 
 def _application_impact(path: str, verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -> ApplicationImpact:
+    # A verdict's `terms` say which paths, or which store, its promise is about.
     store = store_of(path)
     service = worst_verdict(each for each in verdicts if path in each.terms.paths)
-    counted = [
-        measured_round
-        for measured_round in rounds
-        if not service or service.counts_round(measured_round.recorded.number)
-    ]
-    measured = (
-        (measured_round.recorded, each)
-        for measured_round in counted
-        for each in measured_round.paths
-        if each.path == path
-    )
-    outages = [(recorded, each.outage) for recorded, each in measured if each.outage]
+    loss = worst_verdict(each for each in verdicts if each.terms.stores == store)
+
+    outages = []
+    for measured in rounds:
+        # The verdict leaves out some rounds, such as one that was repeated because our machine was slow. So do we.
+        if service and not service.counts_round(measured.recorded.number):
+            continue
+        outages += [(measured.recorded, each.outage) for each in measured.paths if each.path == path and each.outage]
+
+    write_counts = [each for measured in rounds for each in measured.stores if each.store == store]
     return ApplicationImpact(
         path,
         service=service,
         time=time_without_service(service, outages),
-        after=aftermath_for(verdicts, rounds, lambda other: other == path),
-        loss=worst_verdict(each for each in verdicts if each.terms.stores == store),
-        writes=sum_stores([each for measured_round in rounds for each in measured_round.stores if each.store == store]),
+        after=aftermath_for(verdicts, rounds, is_chosen=lambda other: other == path),
+        loss=loss,
+        writes=sum_stores(write_counts),
     )

@@ -38,7 +38,7 @@ class Recovery:
 
     stages: tuple[Stage, ...]
     kind: str = ""
-    """What became of the leadership: a word of checkers/failover.py, or NO_LEADER."""
+    """What became of the leadership, such as `failed over`, `restarted in place` or NO_LEADER."""
 
     def stage(self, name: str) -> Stage:
         """Return the stage by name."""
@@ -50,10 +50,14 @@ def recovery_of(recorded: Round) -> Recovery | None:
     t0 = recorded.t0
     if t0 is None:
         return None
-    failover = find_failover(recorded, returns=True)
-    roles = sorted(roles_under_fault(recorded), key=_asked_at)
-    ever_led = any(map(is_leader_answer, roles))
-    leader = _first_answer_as_new_leader(roles, t0, _first_to_serve(recorded, failover)) if ever_led else None
+    failover = find_failover(recorded, returns=True)  # with `returns`, the old leader may come back as a follower
+    roles = sorted(roles_under_fault(recorded), key=_asked_at)  # the `role` events of the database that was hit
+    ever_led = any(map(is_leader_answer, roles))  # false for a component that has no leader
+
+    # Find the evidence for each of the three stages. Any of them may be missing.
+    leader = None
+    if ever_led:
+        leader = _first_answer_as_new_leader(roles, t0, server=_first_to_serve(recorded, failover))
 
     noticed = _first_view_without_victim(recorded, t0)
     if leader and (noticed is None or _asked_at(leader) < _asked_at(noticed)):
@@ -69,31 +73,35 @@ def recovery_of(recorded: Round) -> Recovery | None:
         kind = "not visible"
     else:
         kind = failover.kind
-    return Recovery(
-        (_stage_from_event("noticed", noticed, t0), _stage_from_event("new leader", leader, t0), proxy_follows), kind
-    )
+    stages = (_stage_from_event("noticed", noticed, t0), _stage_from_event("new leader", leader, t0), proxy_follows)
+    return Recovery(stages, kind)
 
 
 def _first_to_serve(recorded: Round, failover: Failover) -> str:
-    """Return the leader that ended the outage. After several failovers, that need not be the last one."""
+    """Return the name of the leader that ended the outage; empty if it is unknown.
+
+    After several failovers, that is the first new leader that acknowledged a write or stayed until the end.
+    """
     if len(failover.promotions) < 2:
         return failover.new_leader
     leadership = leadership_of(recorded)
-    serving_terms = (
-        term
-        for term in leadership.observed_terms
-        if term.since > recorded.fault_at and (term.writes or leadership.lasts_to_end(term))
-    )
-    return next((term.server for term in serving_terms), failover.new_leader)
+    for term in leadership.observed_terms:  # a term is one server's time as leader
+        began_after_fault = term.since > recorded.fault_at
+        if began_after_fault and (term.writes or leadership.lasts_to_end(term)):
+            return term.server
+    return failover.new_leader
 
 
 def has_leader(recorded: Round) -> bool:
-    """Return whether the component under fault has a leader: identity nodes are all active, and none leads."""
+    """Return whether the component under fault has a leader. ZITADEL, for example, has none: all its servers work."""
     return any(map(is_leader_answer, roles_under_fault(recorded)))
 
 
 def _first_answer_as_new_leader(roles: list[Event], t0: int, server: str) -> Event | None:
-    """Return the first event after t0 in which `server` begins to lead. If `server` is empty, any server will do."""
+    """Return the first event after t0 in which `server` begins to lead. If `server` is empty, any server will do.
+
+    The old leader may go on answering that it leads. It begins to lead anew only after a different answer, or none.
+    """
     led_before = {instance_of(event) for event in roles if _asked_at(event) < t0 and is_leader_answer(event)}
     stepped_down: set[str] = set()
     for event in roles:
@@ -110,7 +118,7 @@ def _first_answer_as_new_leader(roles: list[Event], t0: int, server: str) -> Eve
 
 
 def _first_view_without_victim(recorded: Round, t0: int) -> Event | None:
-    """Return the first view after t0 in which an instance no longer sees a victim as leader."""
+    """Return the first event after t0 in which a surviving server stops seeing a victim as its leader."""
     victims = set(victims_of(recorded))
     believers: set[tuple[str, str, str]] = set()  # the viewers whose last view before t0 had a victim as leader
     for event in recorded.events:
@@ -129,7 +137,10 @@ def _first_view_without_victim(recorded: Round, t0: int) -> Event | None:
 
 
 def _first_fresh_success(recorded: Round, after: int) -> Operation | None:
-    """Return the first success from `after` (ns) on, of the client that connects anew for each write."""
+    """Return the first success from `after` (ns) on, of the client that connects anew for each write.
+
+    That client has no pool that could be stale, so its success shows that the proxy leads to the new leader.
+    """
     fresh = recorded.operations_on(f"{recorded.store}/fresh")
     successes = (operation for operation in fresh if operation.outcome == "ok" and operation.start >= after)
     return min(successes, key=lambda operation: operation.end, default=None)

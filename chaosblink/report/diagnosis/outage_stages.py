@@ -1,8 +1,13 @@
 """Divides the time without writes in one round (one injection of a fault) into stages.
 
+The report shows an outage as a sum, such as "9 s until a standby led, 2 s until PgPool followed". The module
+`explanation` calls `divide_into_stages`, and then looks for the timeout (a `FailoverWait`) that explains each stage.
+
 A stage ends at a milestone of the failover: we undid the fault, a server led, it acknowledged a write, or the proxy
-followed. An outage may have several interruptions (`spans`), and only the first is divided in this way. All times are
-ms after the fault. `explanation` then looks for the cause of each stage.
+followed. All times are ms after the fault.
+
+`worst` is always the experiment's worst round. `worst.outage.spans` has the start and end of each interruption of its
+writes, and only the first is divided at milestones. `worst.round.failover` has the time of each milestone.
 """
 
 from __future__ import annotations
@@ -38,7 +43,9 @@ class OutageStage:
     """The words after its length, such as `until a standby led`."""
     cause: str = ""
     settings: list[str] = field(default_factory=list)
+    """The settings behind that wait."""
     unexplained: bool = False
+    """Whether it still lacks a cause."""
     limit: str = ""
     """How far the product lets those settings be lowered."""
 
@@ -65,7 +72,9 @@ def divide_into_stages(worst: RoundDowntime[RoundFigures]) -> list[OutageStage]:
     later_ms = worst.ms - (back_ms - start_ms)  # the length of all later interruptions
     stages: list[OutageStage] = []
     for milestone in _milestones(worst, back_ms):
-        if milestone.end_ms is None or (_writes_never_returned(worst) and milestone.end_ms >= back_ms):
+        if milestone.end_ms is None:
+            continue
+        if _writes_never_returned(worst) and milestone.end_ms >= back_ms:  # `back_ms` is then only our last look
             continue
         end_ms = min(milestone.end_ms, back_ms)
         if end_ms - start_ms >= MIN_STAGE_MS:
@@ -88,10 +97,13 @@ def _later_stages(worst: RoundDowntime[RoundFigures], back_ms: float, later_ms: 
     """Return the stages of the interruptions after the first, which ended at `back_ms`. They last `later_ms` in all.
 
     An interruption that lasted until we undid the fault is put down to the fault. All others are one unexplained stage.
-    Only the lengths of these stages are exact, because each may stand for several interruptions.
+
+    For example, writes were down again from 10 to 11 s and from 20 to 32 s, and we undid the fault at 30 s. That gives
+    three stages: 10 s until the fault ended, 2 s to recover from it, and 1 s that is unexplained. Only their lengths
+    are exact, because the first two are simply appended at `back_ms`.
     """
     spans = worst.outage.spans
-    undone_ms = worst.round.failover.undone_ms or 0.0
+    undone_ms = worst.round.failover.undone_ms or 0.0  # without an undo, 0 lies in no later interruption
     unexplained_spans = [(start, end) for start, end in spans if start >= back_ms]
     spans_at_undo = [(start, end) for start, end in unexplained_spans if start < undone_ms <= end]
     until_undo_ms = sum(undone_ms - start for start, _ in spans_at_undo)
@@ -129,12 +141,14 @@ def _milestones(worst: RoundDowntime[RoundFigures], back_ms: float) -> list[_Mil
     depends_on_failover = is_application or store_of(worst.outage.path) == failover.store
     leader_ms = failover.leader_ms if depends_on_failover else None
 
+    # The fault's end is a milestone only if it came before both a new leader and the return of writes.
     undo_came_first = failover.undone_ms is not None and failover.undone_ms < min(leader_ms or math.inf, back_ms)
     fault_words = f"until the fault ended{' without a failover' if failover.leader_was_hit else ''}"
     fault_ended = _Milestone(FAULT_STAGE, failover.undone_ms if undo_came_first else None, fault_words)
     if leader_ms is None:
         return [fault_ended]
 
+    # A wait of the proxy's stage knows the proxy's name, such as PgPool.
     proxy = next((wait.proxy for wait in waits_in_stage(failover, PROXY_STAGE) if wait.proxy), "")
     proxy_words = f"until {proxy} followed" if proxy else "until new connections reached it"
     clients = "the application" if is_application else "the clients' pools"
