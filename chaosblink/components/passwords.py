@@ -1,8 +1,8 @@
 """Keeps a stale password from locking its account: after one server has refused it, no further server gets it.
 
 Our checks ask many servers in parallel, and each refusal may count towards a lockout. They run inside
-`stop_at_first_refusal`, and surround each login with `login`. The clients that measure a fault run outside it, because
-they must retry as an application does.
+`stop_at_first_refusal`, and surround each login with `guard_login`. The clients that measure a fault run outside it,
+because they must retry as an application does.
 """
 
 from __future__ import annotations

@@ -27,22 +27,25 @@ STAGE_OVERHEAD_MS = 2000.0
 class FailoverWait:
     """The range of time for which a product waits in one stage of a failover.
 
-    `says` is a sentence with the live values and without a full stop, and `settings` are their names. A wait that
-    no setting shortens has none.
+    Vault's, for example, is in LEADER_STAGE and says "Raft waits 5 to 15 s for its leader". Its only setting is
+    `performance_multiplier`.
     """
 
     stage: str
     least_ms: float
     most_ms: float
     says: str
+    """The report's sentence, with the live values and without a full stop."""
     settings: tuple[str, ...] = ()
+    """The names of the settings that shorten it, if any."""
     work_ms: float = STAGE_OVERHEAD_MS
+    """How much longer than the wait its stage may take."""
     from_fault: bool = False
     """Whether it begins with the fault instead of with its stage."""
     only_if_sudden: bool = False
-    """Whether a leader that shuts down in order spares its peers this wait."""
+    """Whether it occurs only after a sudden fault, and not after a clean shutdown."""
     proxy: str = ""
-    """For the stage `PROXY_STAGE`, the name of what has to follow the new leader."""
+    """For the stage `PROXY_STAGE`, the name of the proxy that has to follow the new leader."""
     faults: str = ""
     """A regular expression for the names of the faults after which it occurs; empty for any. See also `after`."""
     limit: str = ""
@@ -52,7 +55,8 @@ class FailoverWait:
     component: str = ""
     """The product that waits. It is set only if the fault may hit any of several products."""
     after: Literal["", "silence", "death"] = ""
-    """Whether it occurs only if the leader stops answering, or only if it dies while its machine answers."""
+    """`silence` if it occurs only when the leader stops answering, as in a freeze or a partition. `death` if only when
+    the leader is killed, and its machine resets the connections. Empty for any fault."""
 
     def follows(self, fault: str, traits: Traits) -> bool:
         """Return whether it can occur after the fault with this name and these traits."""
@@ -67,7 +71,8 @@ class FailoverWait:
     def accounts_for(self, start_ms: float, end_ms: float) -> bool:
         """Return whether this wait explains a stage that lasted from `start_ms` to `end_ms` after the fault.
 
-        It does if the stage ended within the wait's range, and the wait covers at least half of the stage.
+        It does if the stage ended within the wait's range plus some slack, and the wait covers at least half of it. A
+        wait of 5 to 6 s with 2 s of slack explains a first stage of 7 s, but none of 4 s or 9 s.
         """
         wait_began_ms = 0 if self.from_fault or self.stage == LEADER_STAGE else start_ms
         slack_ms = max(self.work_ms, self.most_ms / 4)  # a long wait gets more

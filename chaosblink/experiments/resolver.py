@@ -1,9 +1,15 @@
 """Turns a run's options into its experiments, the promises that judge them, and the reasons why some cannot run.
 
-It works in two steps, so that a mistake shows before any server is touched. `choose` needs only the description, which
-is a user's platform file (`parts`) or else the platform that a plug-in installs. `resolve_on_platform` adds what only
-the open platform (`target`) knows. A *promise* is a limit that a run checks, and a *refusal* is why an experiment
-cannot run.
+A *promise* is a limit that a run checks, and a *refusal* is why an experiment cannot run. There are two kinds of
+platform. Either the user describes their own servers in a platform file, whose entries are `parts`, and the `target` is
+a `FileTarget`. Or a plug-in installs the platform with its own experiments and promises, and `parts` is None.
+
+A run calls two steps, so that a mistake shows before any server is touched:
+
+1. `choose` needs no server. It refuses the experiments for which the file lacks something.
+2. `resolve_on_platform` gets the open `target`. It adds the refusals that depend on the servers, and the promises.
+
+A *maintenance* is a special experiment, in which `chaosblink watch` measures the user's own command instead of a fault.
 """
 
 from __future__ import annotations
@@ -43,7 +49,7 @@ class Resolved:
     refusals: dict[str, str] = field(default_factory=dict)
     """The reason for each experiment that cannot be run, by its name."""
     promises: list[Promise] = field(default_factory=list)
-    """Only `resolve_on_platform` binds them, because they depend on the number of servers."""
+    """Only `resolve_on_platform` fills this in, because the promises depend on the number of servers."""
 
     @property
     def possible(self) -> list[Experiment]:
@@ -53,13 +59,14 @@ class Resolved:
 
 def choose(options: Options, parts: Parts | None = None, complain: Complain = lambda _: None) -> Resolved:
     """Return the experiments that the options ask for, and what the platform file lacks for them."""
-    usable_parts = parts and file_choice.usable_entries(parts)
+    usable_parts = parts and file_choice.usable_entries(parts)  # without, say, a pooler whose database is missing
     if watched := watched_maintenance.experiment_if_named(options, usable_parts):  # the command is `chaosblink watch`
         return Resolved([watched]) if parts is None else _checked_against_file([watched], parts)
     if parts is None:
         resolved = Resolved(selection.choose_installed(options, complain))
     else:
         resolved = _checked_against_file(file_choice.choose_experiments(parts, options, complain), parts)
+    # If a pytest test has started this run, it may need a fault that lasts for as long as its `with` block.
     refusals.check_usable_in_with_block(resolved.possible, parts)
     return resolved
 
@@ -78,13 +85,15 @@ def resolve_on_platform(target: Target, chosen: list[Experiment], options: Optio
     if not isinstance(target, FileTarget) or target.promised is not None:
         return Resolved(chosen, refused, target.promises())
     allowed_by_file = _checked_against_file(chosen, target.parts).possible
-    return Resolved(
-        chosen, refused, file_promises.promises_for(allowed_by_file, FileSettings(target.parts.content), target.copies)
-    )
+    promises = file_promises.promises_for(allowed_by_file, FileSettings(target.parts.content), target.copies)
+    return Resolved(chosen, refused, promises)
 
 
 def all_listed(parts: Parts | None = None, target: FileTarget | None = None, complain: Complain = print) -> Resolved:
-    """Return every experiment for `--list`. A file's servers outside a cluster are its `target`."""
+    """Return every experiment for `--list`: those generated for the file, and then the plug-in's, which it cannot run.
+
+    If the file's servers are in a cluster, there is no `target`, and we go by the file alone.
+    """
     installed = experiment_file.read_installed(complain)
     if parts is None:
         return Resolved(installed)
@@ -98,9 +107,9 @@ def all_listed(parts: Parts | None = None, target: FileTarget | None = None, com
 
 
 def raise_if_refused(chosen: list[Experiment], target: FileTarget, options: Options, allow_options: str = "") -> None:
-    """Raise PlatformError if a file's platform refuses an experiment that is named, or every chosen one.
+    """Raise PlatformError if a file's platform refuses an experiment that the user has named, or all chosen ones.
 
-    `allow_options` complete the `chaosblink allow` command in a reason.
+    If the reason advises `chaosblink allow --also RIGHT`, we append `allow_options` to make that command complete.
     """
     allowed_by_file = _checked_against_file(chosen, target.parts).possible
     refused = _refusals_by_name(allowed_by_file, lambda each: refusals.why_refused(each, target))
@@ -131,7 +140,10 @@ def count_offered(target: Target, chosen: list[Experiment]) -> int:
 
 
 def _checked_against_file(chosen: Iterable[Experiment], parts: Parts) -> Resolved:
-    """Note in each experiment what the file lacks, because a target gets only the file's usable entries."""
+    """Refuse the experiments for which the file lacks something.
+
+    Each experiment also keeps its reason. A target has only the file's usable entries, so it could not find it again.
+    """
     noted = [replace(each, platform_file_lacks=refusals.what_file_lacks(each, parts)) for each in chosen]
     return Resolved(noted, _refusals_by_name(noted, lambda each: each.platform_file_lacks))
 

@@ -1,10 +1,16 @@
 """Lists the experiments that look for single points of failure among the servers of a platform file.
 
-Each takes servers away for a while: any one of an entry, a named one, each in turn, a group, or all on a leader's
-machine. It is named SUBJECT-SUFFIX, as in `queue-kill`: the subject says which servers, and the suffix which fault.
+The platform file is the user's YAML that describes their servers, and `parts` are its entries. Each experiment takes
+some servers (its victims) away for a while. It is named SUBJECT-SUFFIX, where the suffix is the fault:
 
-`parts` are the platform file's entries, by component. Its *other* servers are those of no product that we know. The
-names `each-server-SUFFIX` and `server-NAME-SUFFIX` are placeholders until `resolve_placeholders` has found the servers.
+- `queue-kill`: any one server of the entry `queue`. Only for *other* servers, which are of no product that we know.
+- `rack1-kill`: all servers of a group that the file defines.
+- `postgresql-primary-machine-kill`: all servers on the machine of a leader.
+- `server-db1-kill`: one named server.
+- `each-server-kill`: each server in turn.
+
+`experiments` lists them from the file alone. The last two kinds remain placeholders until the platform is open, and
+`resolve_placeholders` can look up its servers.
 """
 
 from __future__ import annotations
@@ -37,13 +43,15 @@ def experiments(parts: Parts) -> dict[str, Experiment]:
 
 
 def _generate(parts: Parts) -> Iterator[Experiment]:
+    # `take_away_faults` yields the suffixes. With `together`, it leaves out those that cannot hit several servers.
     for component in filter(is_other_server, parts):
         name = component.removeprefix(OTHER_SERVER_PREFIX)
         for suffix in take_away_faults():
             yield make_experiment(parts, name, suffix, f"a server of {name}", victim=f"{component}/any")
     place = "node" if parts.in_cluster else "machine"
     products = [components.SERVER_CLASSES[component] for component in parts]
-    stores_with_a_leader = [product for product in products if product.leading]  # that is its word for the role
+    # `leading` is a product's word for its leader, such as `primary`; empty if it has none.
+    stores_with_a_leader = [product for product in products if product.leading]
     for suffix in take_away_faults(together=True):
         for group in parts.content.get(GROUPS, {}):
             yield make_experiment(parts, group, suffix, f"the group {group}", group=group)
@@ -76,7 +84,7 @@ def resolve_placeholders(chosen: Iterable[Experiment], target: FileTarget) -> li
 
 
 def with_turn_labels(ordered: list[Experiment]) -> list[Experiment]:
-    """Return the experiments of a run in the same order, with the turn of each that takes away one named server."""
+    """Return the experiments in the same order. If several take one named server away, label each: `server 2 of 5`."""
     for_one_server = [
         each
         for each in ordered
@@ -102,6 +110,8 @@ def _expand_placeholder(planned: Experiment, target: FileTarget) -> list[Experim
     has_its_victims = {"victim", "group"} & _take_away_arguments(planned).keys()
     if has_its_victims:
         return [planned]
+
+    # Make an experiment for each server, and then return all of them or the named one.
     subject, suffix = split_name(planned.name)
     by_name: dict[str, Experiment] = {}
     for name in dict.fromkeys(each.name for each in target.instances()):  # a pod may have two of the file's servers
@@ -117,24 +127,31 @@ def _expand_placeholder(planned: Experiment, target: FileTarget) -> list[Experim
 
 
 def _checked_against_victims(planned: SinglePointExperiment, target: FileTarget) -> Experiment:
-    """Note whether the victims are an accepted single point of failure, and whether they allow the fault."""
+    """Return the experiment, with whether it may stop the service and whether its victims allow its fault."""
     arguments = _take_away_arguments(planned)
     accepted = {*target.settings.get(ACCEPTED_SINGLE_POINTS, ())}
     victims = _possible_victims(arguments, target)
     if "group" in arguments:
         may_stop = arguments["group"] in accepted
-    else:
+    else:  # the file must accept each possible victim, under any of the names by which it can refer to that server
         may_stop = bool(victims) and all(server_groups.names_of(target, each) & accepted for each in victims)
     tags = (*planned.tags, MAY_STOP_TAG) if may_stop else planned.tags
-    # The fault is made of basic ones, such as `kill`, which each server must allow.
-    basic_faults = recording_traits.of_fault(arguments["fault"]).builds_on
-    reasons = []
-    if isinstance(target, HostsTarget):
-        reasons = [target.cannot_hit(victim.name, fault) for victim in victims for fault in basic_faults]
-    why = next(filter(None, reasons), "")
-    patience_s = 0 if may_stop else planned.back_within_s  # a delayed outage gets its whole bound too
+    why_refused = _why_victims_refuse(arguments["fault"], victims, target)
+    # An outage may begin late in the fault. We then prolong the fault by up to the allowed outage (`back_within_s`), to
+    # see whether service returns. That is pointless if the service may stop.
+    patience_s = 0 if may_stop else planned.back_within_s
     content = planned.content | {"tags": list(tags)}
-    return replace(planned, tags=tags, content=content, why_refused=why, patience_s=patience_s)
+    return replace(planned, tags=tags, content=content, why_refused=why_refused, patience_s=patience_s)
+
+
+def _why_victims_refuse(fault: str, victims: list[Instance], target: FileTarget) -> str:
+    """Return why we cannot inject the fault into one of these servers; empty if we can, or if they are pods."""
+    # The fault is made of basic ones, such as `kill`, which each server must allow.
+    basic_faults = recording_traits.of_fault(fault).builds_on
+    if not isinstance(target, HostsTarget):
+        return ""
+    reasons = [target.cannot_hit(victim.name, basic) for victim in victims for basic in basic_faults]
+    return next(filter(None, reasons), "")
 
 
 def _possible_victims(arguments: dict[str, Any], target: FileTarget) -> list[Instance]:

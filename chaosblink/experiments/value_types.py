@@ -3,6 +3,10 @@
 A password `010` or a version `1.10` must reach a command as it was typed. So an experiment is first read with
 `UnquotedScalar` values, which are strings that also keep what YAML makes of them (`meaning`). `with_final_types`
 chooses one of the two for each.
+
+The file is a Chaos Toolkit experiment: its steps may refer to an entry of `configuration` (a *setting*) as `${name}`.
+With `version: 1.10` there, a command gets the text `1.10`. A foreign Python function whose argument is just
+`${version}` gets the number 1.1, as it would without us.
 """
 
 from __future__ import annotations
@@ -43,7 +47,7 @@ def with_final_types(content: dict[str, Any]) -> dict[str, Any]:
     Commands, URLs, headers, secrets and this product's functions get the text, also through `${name}`.
     """
     settings = content.get("configuration", {})
-    texts = {
+    texts = {  # the unquoted settings, as they were typed
         name: str(value)
         for name, value in settings.items()
         if isinstance(value, UnquotedScalar) and value.meaning is not None
@@ -67,8 +71,12 @@ def _setting(value: Any, texts: dict[str, str]) -> Any:
 def _converted(node: Any, texts: dict[str, str], as_text: bool = False, is_data: bool = False) -> Any:
     """Convert a part of an experiment. `texts` are the settings as they were typed, for each `${name}` within a text.
 
-    With `as_text`, values stay as written. With `is_data`, the node is a step's arguments, whose keys mean nothing to
-    the toolkit.
+    There are three modes:
+
+    - `as_text`: values stay as written, as in a URL or a command's arguments.
+    - `is_data`: the node is the arguments of a foreign function. Values get their plain YAML meaning, and keys such as
+      `name` are not special.
+    - Neither: the node is the toolkit's own structure. Each key chooses the mode for the value below it.
     """
     if isinstance(node, list):
         return [_converted(each, texts, as_text, is_data) for each in node]

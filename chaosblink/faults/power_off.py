@@ -43,11 +43,15 @@ class PowerOff(Isolate):
 
     def __init__(self, target: Any) -> None:
         super().__init__(target)
-        self.checks_clients = True
+        self.checks_clients = True  # has the engine call `check_clients`
 
     def hit(self, servers: Servers) -> Span:
+        """Power the servers off, prove it, and return the earliest and the latest moment (ns) of the effect."""
         asked = time.monotonic_ns()
-        servers.halt()  # otherwise the kernel would deliver later what the server sends behind the partition
+        # SIGSTOP comes first. Otherwise the server would go on sending behind the partition, and its kernel would
+        # deliver that later.
+        servers.halt()
+        # The base class has planned each victim's partition. `apply` returns the interval in which it took effect.
         all_cut_at = max(network.apply().latest for network in servers.networks)
         servers.kill()
         servers.check_clients()
@@ -63,7 +67,11 @@ class PowerOff(Isolate):
 
 
 def check_silent(instance: Instance) -> bool:
-    """Raise FaultError if a connection to a server is refused or closed. Return whether a forwarder accepts it."""
+    """Connect to a server that should be silent, and return whether a forwarder in front of it accepts the connection.
+
+    A timeout is what we want, whether in connecting (False) or in reading (True). A refusal, a reset, a close or any
+    data means that clients do not hang, and raises FaultError.
+    """
     accepted = False
     try:
         with socket.create_connection((instance.address, instance.port), _SILENCE_S) as link:

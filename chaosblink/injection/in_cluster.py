@@ -46,7 +46,10 @@ T = TypeVar("T")
 
 
 class AgentFault:
-    """A fault that agents inject."""
+    """A fault that agents inject. The engine calls `victims`, `inject`, later `revert`, and finally `residue`.
+
+    Each of them sends a request to the agent on every victim's node, and merges the replies.
+    """
 
     def __init__(self, target: KubernetesTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
         self._target = target
@@ -55,7 +58,7 @@ class AgentFault:
         self._arguments = arguments
         if name not in (supported := traits.faults_injected_by_agents()):
             raise FaultError(f"{name} is not supported by a cluster's agents; they support {', '.join(supported)}")
-        # never injected here, but it checks the arguments
+        # The same fault as the agents will create. We never inject it: it checks the arguments, and describes itself.
         self._local_fault = faults.create(self._name, target, **arguments)
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
@@ -85,6 +88,8 @@ class AgentFault:
             return agent.ask(self._name, self._request_body(victims_on_node) | details, INJECT_TIMEOUT_S)
 
         replies = self._on_each_node(victims, inject_on_node)
+
+        # Merge the replies. `earliest` converts a time of the agent's clock to the earliest possible one of ours.
         t0 = min(reply.earliest(reply.result["t0"]) for reply in replies.values())
         proofs = [_on_our_clock(reply.result["proof"], reply) for reply in replies.values()]
         self._check_clients(victims)
@@ -136,7 +141,11 @@ class AgentFault:
                     self._local_fault.check_clients(self._target, each)
 
     def _proxy_addresses(self, victims: list[Victim]) -> list[str]:
-        """Return the addresses of a platform file's proxies and applications, unless a peer is in the same pod."""
+        """Return the addresses of the user's proxies and applications, which count as the victims' clients.
+
+        We leave out a component that is itself hit, and a pod that also runs a server that is no such client.
+        """
+        # `parts` are the entries of the user's platform file.
         client_components = {component for component, part in self._target.parts.items() if part.is_client}
         if not client_components:
             return []
@@ -198,7 +207,7 @@ def _on_our_clock(value: Any, reply: Reply, holds_times: bool = False) -> Any:
 
 
 class ClusterDriver(faults.Driver):
-    """Creates the faults of pods. A fault's class gets the time to live if it has the argument `ttl`."""
+    """Chooses how each fault is injected in a cluster: by the agents, or by a class that uses the cluster's API."""
 
     def refusal(self, name: str) -> str:
         """Return why a fault is impossible here; empty if it is possible."""
@@ -212,6 +221,7 @@ class ClusterDriver(faults.Driver):
             return faults.create_from_class(name, PodSwitchover, self.target, arguments | {"ttl": ttl})
         if faults.needs(name) in (Needs.PROCESSES, Needs.NAMESPACES):
             return AgentFault(self.target, name, ttl, arguments)
+        # The remaining faults use the API. Only some of their classes take the time to live.
         if "ttl" in inspect.signature(faults.class_of(name)).parameters:
             return faults.create(name, self.target, ttl=ttl, **arguments)
         return faults.create(name, self.target, **arguments)

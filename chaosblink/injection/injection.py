@@ -79,9 +79,8 @@ def inject_planned(target: Platform, entry: journal.Entry, arm: Callable[[Path],
             with prompting.forcing_writes(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
                 effect = fault.inject(entry.victims)
             journal.update(entry_file, status="injected", t0=effect.t0, proof=effect.proof)
-            add_event(
-                "fault", entry.event_data("bitten") | traits | {"proof": effect.proof}, at=effect.t0
-            )  # it took effect
+            # `bitten` means that the fault has taken effect, and t0 is when. The traits tell the report its kind.
+            add_event("fault", entry.event_data("bitten") | traits | {"proof": effect.proof}, at=effect.t0)
     except (PlatformError, Timeout) as error:
         journal.update(entry_file, status="failed", why=str(error))
         raise FaultError(f"{entry.fault}: {error} ({undo(target, entry_file)})") from None

@@ -1,7 +1,8 @@
 """Compares a run with the baseline that is stored in its folder, and puts the result into its summary.
 
-The baseline is an earlier run, and a `Snapshot` has a run's figures. `earlier` has stored the baseline and, if the
-comparison failed the run, a failure with the id NOT_WORSE_ID in circumstances.json. This module only reads both.
+The baseline is an earlier run, and a `Snapshot` has a run's figures. Before the report is written, the module `earlier`
+has copied the baseline into the run's folder. If its comparison failed the run, it has also stored a failure with the
+id NOT_WORSE_ID in circumstances.json. This module only reads both, for the report.
 """
 
 from __future__ import annotations
@@ -28,13 +29,15 @@ def compare_with_stored_baseline(folder: Path, own: Snapshot) -> Comparison | No
     if not (folder / BASELINE).exists():
         return None
     baseline = snapshot.read(folder / BASELINE, Snapshot)
+    # An older release measured outages differently. For such a baseline, this run's are measured again in that way.
     return compare(baseline, with_baseline_outage_rule(baseline, own, folder))
 
 
 def answer_for_report(folder: Path, compared: Comparison) -> ComparisonAnswer:
-    """Return the answer for a run's report. If the comparison has failed the run, that is the answer.
+    """Return the report's answer to "is this run worse than its baseline?".
 
-    A gate knows more than the two runs show: it also looks for a drift, and accepts fewer gaps.
+    A stored failure takes precedence over the plain comparison, because `--gate` knows more than the two runs show: it
+    also looks for a slow drift over many runs, and is stricter about figures that cannot be compared.
     """
     plain_answer = comparison_answer.answer_comparison(compared, partial=user_chose_experiments(folder))
     for failure in circumstances.read(folder).failures:
@@ -42,6 +45,7 @@ def answer_for_report(folder: Path, compared: Comparison) -> ComparisonAnswer:
             continue
         if failure.verdict == FAIL:
             return ComparisonAnswer(comparison_answer.WORSE, failure.why)
+        # The run has failed because the comparison could not tell. A proven regression still says more than that.
         if plain_answer.word != comparison_answer.WORSE:
             return ComparisonAnswer(comparison_answer.CANNOT_TELL, failure.why)
     return plain_answer
@@ -50,8 +54,8 @@ def answer_for_report(folder: Path, compared: Comparison) -> ComparisonAnswer:
 def with_comparison(summary: Summary, compared: Comparison, answer: ComparisonAnswer) -> Summary:
     """Add the answer and the worst changes to a run's summary.
 
-    The summary's list of failures would now repeat the failed comparison. It keeps that entry only if the reader needs
-    it: the run is not BROKEN, and the answer gives another reason.
+    If the comparison has failed the run, `summary.broken` lists that too, and would repeat the answer. We remove that
+    entry, unless the run is not BROKEN and the entry gives a different reason than the answer.
     """
     run_is_broken = RUN_VERDICT_STYLE[summary.verdict] == FAIL
     broken = []
@@ -66,8 +70,9 @@ def with_comparison(summary: Summary, compared: Comparison, answer: ComparisonAn
 def user_chose_experiments(folder: Path) -> bool:
     """Return whether the user chose a run's experiments, and so left out the baseline's other ones on purpose."""
     facts = read_object(folder / RUN, {})
-    is_combined = SHARDS in facts
+    is_combined = SHARDS in facts  # several partial runs were joined, and together stand for a whole one
     if is_combined:
         return False
     options = facts.get("options") or ()
+    # run.json has ASKED_FOR if the user named experiments that must run, and `if_possible` if they may be skipped.
     return ASKED_FOR in options or "if_possible" in options

@@ -31,6 +31,7 @@ class LoadStep:
     promised_s: float | None = None
     why: str = ""
     injected: bool = True
+    """False if the run never got to its fault, because service was not normal at this load."""
     lost_data: bool = False
     unwell: str = ""
     """What was still wrong long after the load had ended."""
@@ -55,14 +56,16 @@ class LoadStep:
 
 @dataclass(frozen=True, slots=True)
 class LoadSearch:
-    """A search. `shares_cores` is None if it is unknown whether the servers ran on the generator's `cores`."""
+    """A search with its steps so far."""
 
     experiment: str
     title: str
     capacity: float
     """The requests a second that the platform serves without a fault."""
     cores: float
+    """The cores of the machine that generated the load."""
     shares_cores: bool | None
+    """Whether the servers ran on that machine too; None if that is unknown."""
     steps: list[LoadStep] = field(default_factory=list)
     finished: bool = False
 
@@ -141,11 +144,12 @@ def _regressions(old: LoadSearch, new: LoadSearch) -> Iterator[str]:
     """Yield a clause for each way in which the new search is worse."""
     old_loss_at = _lowest_load_with_loss(old)
     new_loss_at = _lowest_load_with_loss(new)
-    # If the old search lost data too, a loss at a lower load is new only if the old search has tried such a load.
+    # Say that the old search lost data at 80 requests a second, and the new one at 40. That is worse only if the old
+    # one has tried a load from 40 up to 80. If the old one lost nothing, any loss is worse.
     old_has_tried = any(each.injected and new_loss_at <= each.load < old_loss_at for each in old.steps)
     if new_loss_at < old_loss_at and (math.isinf(old_loss_at) or old_has_tried):
         yield f"it broke a promise about its data at {new_loss_at:g} requests a second, which is new"
-    if new.capacity <= COLLAPSED_SHARE * old.capacity:
+    if new.capacity <= COLLAPSED_SHARE * old.capacity:  # it is measured only once, so a smaller fall may be chance
         yield f"its capacity fell from {old.capacity:.0f} to {new.capacity:.0f} requests a second"
     if new.breaks_at <= old.highest:
         yield f"it fails at {new.breaks_at:g} requests a second, and survived {old.highest:g} before"
@@ -154,4 +158,5 @@ def _regressions(old: LoadSearch, new: LoadSearch) -> Iterator[str]:
 
 
 def _lowest_load_with_loss(search: LoadSearch) -> float:
+    """Return the lowest load at which data was harmed; infinite if there was none."""
     return min((each.load for each in search.steps if each.lost_data), default=math.inf)

@@ -81,15 +81,19 @@ def truncate(text: str, most: int) -> str:
 
 
 def disabled_protection(verdict: Verdict) -> str:
-    """Return the setting that is off, if a test was skipped for that reason. Earlier releases said so only in words."""
-    if not verdict.is_for_other_platforms:
+    """Return the setting that turns a protection on, if a test was skipped because it is off; otherwise empty."""
+    if not verdict.is_for_other_platforms:  # every test that was skipped as not applicable has this flag
         return ""
-    in_words = re.findall(r"(\w+(?:\.\w+)+) is off$", verdict.why)
-    return next(iter([fact.detail for fact in verdict.facts if fact.what == "switched_off"] + in_words), "")
+    for fact in verdict.facts:
+        if fact.what == "switched_off":
+            return fact.detail
+    # Earlier releases stored no such fact, but ended the reason with words like `tls.everywhere is off`.
+    in_words = re.search(r"(\w+(?:\.\w+)+) is off$", verdict.why)
+    return in_words[1] if in_words else ""
 
 
 def displayed_verdict(verdict: Verdict) -> str:
-    """Return the verdict's word, unless that would mislead."""
+    """Return the word to show: the verdict's own, such as `pass`, or a more exact one for some tests."""
     if verdict.verdict == PASS and any(fact.what == "confirms_defect" for fact in verdict.facts):
         return KNOWN_DEFECT
     if verdict.is_for_other_platforms:

@@ -68,7 +68,7 @@ def find_highest_load(
     [experiment] = chosen
     if why := resolver.resolve_on_platform(target, chosen, options).refusals.get(experiment.name):
         raise PlatformError(f"{experiment.name} cannot be run: {why}")
-    with target.hold():
+    with target.hold():  # keeps other runs off the platform
         capacity_per_s = capacity.measure_requests_per_s(target, progress)
     search = LoadSearch(
         experiment.name, experiment.title, capacity_per_s, cores=allowed_cores(), shares_cores=_shares_cores(target)
@@ -147,10 +147,8 @@ def _wait_for_health(target: Target, experiment: Experiment, progress: Progress)
 
 def _health_problem(target: Target, experiment: Experiment, progress: Progress) -> str:
     """Return why the platform is not healthy now; empty if it is."""
-    hit = {
-        experiment.component,
-        components.store_served_by(experiment.component),
-    }  # a pooler, for example, and its database
+    # The component under fault and, if that is a pooler for example, the database behind it.
+    hit = {experiment.component, components.store_served_by(experiment.component)}
     present = {instance.component for instance in target.instances()}
     for name in sorted(hit & present):
         redundancy = components.for_target(target, name).redundant()

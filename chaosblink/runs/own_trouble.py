@@ -76,7 +76,7 @@ class RecorderWatchdog:
         return self._damage
 
     def raise_if_damaged(self) -> None:
-        """Raise OwnTrouble if there has been any."""
+        """Raise RecordingDamaged if there has been any damage."""
         if damage := self.damage():
             raise RecordingDamaged(damage["why"])
 

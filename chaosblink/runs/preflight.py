@@ -58,7 +58,7 @@ def check_platform(target: FileTarget, progress: Callable[[str], None], run_s: f
     Credentials must last for `run_s` seconds.
     """
     results: dict[str, ComponentCheck] = {}
-    # Servers that elect another component's leader come first. If they have problems, the other would only repeat them.
+    # Electors come first, such as the Sentinels before Redis. If they have problems, Redis would only repeat them.
     for component in sorted(target.parts, key=lambda component: bool(components.SERVER_CLASSES[component].elected_by)):
         electors = results.get(components.SERVER_CLASSES[component].elected_by)
         if not (electors and electors.problems):
@@ -66,6 +66,7 @@ def check_platform(target: FileTarget, progress: Callable[[str], None], run_s: f
     for component, each in results.items():
         for line in _report_lines(component, each):
             progress(line)
+    # The ledger on our disk has a note for all test data that is not yet removed. Some may be on other servers.
     for note in scratch_ledger.read_notes(target.state):
         if not note.is_on(target):
             progress(f"warning: {scratch.other_platform_warning(note)}")
@@ -100,11 +101,14 @@ def _check_servers(target: FileTarget, component: str, run_s: float) -> Componen
             nodes = ", ".join(without_agent)
             result.problems.append(f"{component}: no agent is ready on {nodes}; run `chaosblink allow` again")
     try:
+        # 1. Can the file's entry be tested at all?
         mistakes = file_agreement.unsupported_mode_problems(target, component)
         mistakes = mistakes or list(file_agreement.address_problems(target, component))
         if mistakes:
             result.problems += mistakes
             return result
+
+        # 2. Are the servers redundant? If so, do they know the same members as the file?
         troubles = file_agreement.lasting_troubles(target, component, STEADY_WITHIN_S)
         member_problems: list[str] = []
         member_warnings: list[str] = []
@@ -112,6 +116,8 @@ def _check_servers(target: FileTarget, component: str, run_s: float) -> Componen
             member_problems, member_warnings = file_agreement.membership_problems_and_warnings(
                 target, component, STEADY_WITHIN_S
             )
+
+        # 3. If all is well, try a login at an identity server, or a write to a store.
         spec = workload.client_spec(target, f"check-{secrets.token_hex(4)}", target.state, [])
         if troubles or member_problems:
             result.problems += member_problems or list(grouped_by_remedy(target, component, troubles))
@@ -167,14 +173,14 @@ def _check_store(
     [store_name] = [name for name in stores.names_on_platform(spec) if name.partition("-")[0] == component]
     store = stores.store_named(spec, store_name)
     result.connection_budget = clients_budget.connections_allowed(spec, store_name)
-    concerns = dict.fromkeys(
-        store.concerns(leader, requirements)
-    )  # an Obstacle forbids the run; other concerns only warn
+    # An Obstacle forbids the run, and other concerns only warn. The dict removes duplicates.
+    concerns = dict.fromkeys(store.concerns(leader, requirements))
     result.warnings += [f"{component}: {each.text}" for each in concerns if not isinstance(each, Obstacle)]
     if obstacles := [f"{component}: {each.text}" for each in concerns if isinstance(each, Obstacle)]:
         result.problems += obstacles
         return
-    # Note the test write beforehand, so that a later run removes it if this one is killed.
+    # Note the test write in the ledger first, so that a later run removes it if this one is killed. The ledger takes
+    # a list of clients, so we describe the write as one client.
     test_write = replace(spec, paths=[PathSpec(f"{store_name}/persistent", interval_ms=0, deadline_ms=0)])
     scratch_ledger.add_notes(target, test_write, only=store_name)
     try:

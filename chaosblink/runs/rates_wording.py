@@ -1,6 +1,14 @@
 """Describes a run's request rates and the reasons for them, for the terminal, the report and run.json.
 
-`Rates` has an interval for each probing client (`paths`), and the load that Locust sends beside them.
+A run's `Rates` describe two sources of requests:
+
+- Our probes measure outages. `paths` has the interval of each, such as `login` or `postgresql/fresh`. On a small
+  machine, all intervals are multiplied by the `pace`: 2 is HALF_PACE, and 1 is FULL_PACE.
+- Locust sends logins as background load. It has either a fixed `arrival_rate` a second, or else a few `users` who wait
+  for each answer.
+
+`load` is the total a second if the user has set one, and otherwise 0. `given` has the rates that the platform's
+settings fix. `capacity` is what the platform can serve, if `--load` was a share of that.
 """
 
 from __future__ import annotations
@@ -26,7 +34,7 @@ def load_in_words(rates: Rates) -> str:
     if total := rates.load or rates.arrival_rate:
         share = f" ({100 * total / rates.capacity:.0f} % of the capacity)" if rates.capacity else ""
         return f"{total:g} requests a second{share}"
-    if not rates.load_sharing_paths:
+    if not rates.load_sharing_paths:  # the probes of logins and of the user's application
         return ""
     users = f" and {_users_in_words(rates)} of Locust" if LOGIN_PATH in rates.paths else ""
     return f"{rates.total_per_second:g} probes a second{users}"
@@ -45,6 +53,7 @@ def rates_summary(rates: Rates) -> str:
 
 
 def _reasons(rates: Rates) -> Iterator[str]:
+    """Yield sentences on where the rates come from, and a warning if logins are probed too rarely."""
     if rates.capacity:
         yield f"The capacity is {rates.capacity:.0f} requests a second"
     if rates.given:
@@ -59,6 +68,7 @@ def _reasons(rates: Rates) -> Iterator[str]:
 
 
 def _why_below_usual(rates: Rates) -> Iterator[str]:
+    """Yield why we have lowered the load, the pace of all probes, or that of the logins alone."""
     if rates.lowered_because and not rates.load:
         yield f"The load is below the usual {USUAL_LOAD:g} requests a second, because {rates.lowered_because}"
     if rates.pace != FULL_PACE and "pace" not in rates.given:

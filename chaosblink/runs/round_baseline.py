@@ -2,6 +2,9 @@
 
 `round_steps` calls this after it has started two child processes: the round's `writers`, and the Chaos `toolkit`, which
 checks its steady-state hypothesis and then waits for us. A *path* is one client's route to one store.
+
+The round's `context` has its `facts` (for round.json), its `background` load, and a `watchdog`, which notices if one of
+our recording processes dies or our disk is full.
 """
 
 from __future__ import annotations
@@ -33,12 +36,12 @@ from chaosblink.waiting import Timeout, until
 def reach_baseline(context: RoundContext, writers: ChildProcess, toolkit: ChildProcess, weakened: bool) -> None:
     """Record the live settings, and return when the fault may begin; FailedBaseline if service is not normal.
 
-    With `weakened`, the user accepts that. The writers must still have had their first successes.
+    With `weakened`, the user allows a start without normal service, but each writer still needs its first successes.
     """
     context.facts |= {"bounds": _configured_outage_bounds(context), "waits": _failover_timeouts(context)}
     if why := context.logins.open_sessions():  # to see later whether they survive the fault
         context.add_note(f"no session before the fault: {why}")
-    _wait_for_first_successes(context, writers, context.clients.timed)
+    _wait_for_first_successes(context, writers, context.clients.timed)  # the clients with a deadline
 
     hypothesis_holds = waiting_file_for(context.go_file)  # the toolkit creates this file
     steady = "the Chaos Toolkit finds the steady state"
@@ -48,6 +51,7 @@ def reach_baseline(context: RoundContext, writers: ChildProcess, toolkit: ChildP
     _wait_for_first_successes(context, writers, context.clients.patient)  # those without a deadline
     within = context.settle_timeout_s
     with suppress(FailedBaseline) if weakened else nullcontext():
+        # This raises if service is not normal in time. It returns the lesser conditions that were still not met.
         if unmet := context.background.wait_until_ready(writers, within):
             context.note_and_print(f"injecting the fault after a wait of {within:g} s, although {join_names(unmet)}")
     round_toolkit.raise_if_ended(toolkit)

@@ -33,6 +33,9 @@ def check_size(text: str | bytes) -> None:
     """Raise TooLargeError at the first place where a text exceeds a limit; all its documents share one allowance.
 
     This reads the parser's events, because libyaml crashes the process when it composes a very deep document.
+
+    We keep a stack of the open lists and mappings. Each finished node adds its size to its parent, and an alias counts
+    with the size of its anchor. In `[&a [1, 2], *a]`, the anchor has 3 values, so the alias repeats 3.
     """
     anchors: dict[str | None, _ExpandedSize] = {}  # nodes without an anchor land under None, where no alias looks
     open_nodes = [_ExpandedSize()]  # a root, and the lists and mappings around the current event

@@ -25,6 +25,7 @@ from chaosblink.recording.files import HISTORY, TIMELINE
 @checks(TIMELINE, kind=Kind.PROOF)
 def check(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` victims lack proof that the fault hit them. Otherwise the finding is unknown."""
+    # First, each fault of the round must have taken effect, and must have lasted until we undid it.
     took_effect = recorded.fault_events("bitten")
     if not took_effect:
         return unknown("there is no proof that the fault hit")
@@ -35,6 +36,8 @@ def check(recorded: Round, bound: float) -> Finding:
     if lapsed := [event.data for event in recorded.fault_events("lapsed")]:
         which = f"{lapsed[0]['fault']} of {join_names(lapsed[0]['victims'])}"
         return unknown(f"something else ended the fault before we did: {which}")
+
+    # Then the faults' proofs must have evidence for each victim.
     victims = [str(victim) for victim in recorded.settings.get("victims", [])]
     if not victims:
         return unknown("round.json names no victim")
@@ -57,7 +60,10 @@ def proven_victims(proof: dict[str, Any]) -> list[str]:
 
 
 def _has_evidence(entry: dict[str, Any]) -> bool:
-    """Return whether an entry has more than the victim's name, and no null, because `gone_at: null` proves nothing."""
+    """Return whether an entry has evidence beside the victim's name, as `{"instance": "vault-0", "gone_at": 123}` has.
+
+    A null in it means that the effect was not seen.
+    """
     return len(entry) > 1 and all(value is not None for value in entry.values())
 
 
@@ -84,7 +90,8 @@ def residue(recorded: Round, bound: float) -> Finding:
 def recording(recorded: Round, bound: float) -> Finding:
     """Check that each path in focus skipped at most `bound` % of its due operations. Otherwise the finding is unknown.
 
-    It is also unknown if too few operations succeeded, if the load is missing or stops early, or if a file does.
+    A path is one client, whose operations are due at fixed intervals. The finding is also unknown if too few operations
+    succeeded, if the background load is missing or stops early, or if a recorded file is cut short.
     """
     paths = recorded.paths(focus=True)  # the clients' routes to the component under fault
     if not paths:

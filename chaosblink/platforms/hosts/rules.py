@@ -99,7 +99,7 @@ class NetworkCut:
     percent: int = 100
     """The share of the other packets that is dropped."""
     queue: str = ""
-    """A class of tc, as in `7cb0:2`, that gets the packets instead."""
+    """For a delay: the class of tc, as in `7cb0:2`, that gets these packets. They are then not dropped."""
 
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
@@ -223,10 +223,14 @@ class ProcessCut:
     percent: int = 100
     """The share of its packets that is dropped."""
     queue: str = ""
-    """A class of tc, as in `7cb0:2`, that gets the packets instead."""
+    """For a delay: the class of tc, as in `7cb0:2`, that gets these packets. They are then not dropped."""
 
     def variables(self) -> dict[str, str]:
-        """Return the variables of `cut_off` in scripts/firewall.sh."""
+        """Return the variables of `cut_off` in scripts/firewall.sh.
+
+        Each chain first accepts the spared connections, and then drops the server's other packets. A socket from before
+        the server was moved into its control group does not match the group, so we name it by its address and port.
+        """
         listeners = sorted({each.local for each in self.server.sockets if each.listens})
         # The local ends of the connections that the server has opened itself.
         outgoing = {each.local for each in self.server.sockets if not any(one.accepts(each.local) for one in listeners)}
@@ -237,6 +241,7 @@ class ProcessCut:
         }
         for direction in self.directions:
             matches = [end.nft_match(direction.near) for end in (*listeners, *sorted(outgoing))]
+            # A UDP socket that is connected to itself is the server's own business, and stays open.
             matches += [
                 each.local.nft_match(direction.near, "udp") for each in self.udp_sockets if each.local != each.peer
             ]
@@ -326,9 +331,10 @@ def _drop_or_queue(queue: str = "") -> str:
 
 
 def _rules_that_spare_the_rest(percent: int, direction: Direction) -> list[str]:
-    """Return the rules that leave only this share of the packets to the rules after them.
+    """Return the rules for a packet loss: with `percent` 10, they accept 90 % at random, before the rule that drops.
 
-    Outgoing datagrams all pass, because their sender would get EPERM, which no lossy link causes.
+    They accept all outgoing UDP, because a drop would give its sender EPERM, which no lossy link causes. A full
+    partition (100) needs no such rules.
     """
     datagrams = ["meta l4proto udp accept"] if direction is OUTBOUND else []
     return [*datagrams, f"numgen random mod 100 >= {percent:d} accept"] if percent < 100 else []
@@ -337,11 +343,12 @@ def _rules_that_spare_the_rest(percent: int, direction: Direction) -> list[str]:
 def _nft_table(token: str, chains: dict[str, list[str]], priority: int) -> str:
     """Return an nft table with one chain of rules for each hook.
 
-    NAT has the priority -100 inbound and 100 outbound.
+    Our rules name a machine's published ports, so they must see packets outside NAT: before its priority -100 on the
+    way in, and after its priority 100 on the way out. So `postrouting` gets the (negative) priority negated.
     """
     lines = [f"table inet {'_'.join(filter(None, ('chaosblink', token)))} {{"]
     for hook, rules in chains.items():
-        order = -priority if hook == "postrouting" else priority  # outside NAT, so that ports are the published ones
+        order = -priority if hook == "postrouting" else priority
         lines += [f"chain {hook} {{", f"type filter hook {hook} priority {order}; policy accept;", *rules, "}"]
     return "\n".join([*lines, "}"])
 

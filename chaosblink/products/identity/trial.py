@@ -20,7 +20,7 @@ from chaosblink.products.identity.server import discovery_path
 
 REACHED_WITHIN_S = LOGIN_WITHIN_S = 20.0
 MIN_ZITADEL_USERS = 10
-"""With fewer test users than this, `raise_unless_ok` warns that each collects password checks quickly."""
+"""With fewer test users than this, `warn_of_too_few_users` warns."""
 _GRANT_ROLE = "give the user of login_client_token the role IAM_LOGIN_CLIENT"
 REMEDIES = {
     "unable to set instance": "set issuer to a domain of the ZITADEL instance",
@@ -44,7 +44,10 @@ REMEDIES = {
 
 
 def try_all_logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
-    """Log each test user in once. Return a line for the first that fails, or else the way in which they log in."""
+    """Log each test user in once, and return the problems and what we have learned.
+
+    After a failure, that is one line and an empty dict. Otherwise the dict's `through` says in which way users log in.
+    """
     provider = OpenIdPath(route)
     problem = asyncio.run(_first_login_problem(provider, route))
     return ([f"identity: {problem}"], {}) if problem else ([], {"through": provider.via})
@@ -52,6 +55,7 @@ def try_all_logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
 
 def warn_of_too_few_users(route: OpenIdRoute, learned: dict[str, str]) -> list[str]:
     """Return a warning if ZITADEL has few test users: each password check reads all of that user's earlier ones."""
+    # `learned` comes from `try_all_logins`. ZITADEL has no password grant, so that means another provider.
     if learned.get("through", VIA_PASSWORD_GRANT) == VIA_PASSWORD_GRANT:
         return []
     if (users := len(OpenIdPath(route).accounts)) >= MIN_ZITADEL_USERS:
@@ -74,7 +78,7 @@ async def _first_login_problem(provider: OpenIdPath, route: OpenIdRoute) -> str:
             failing_user = f"test user {number} cannot log in: "
             await asyncio.wait_for(provider.log_in_and_out(account, attempt), LOGIN_WITHIN_S)
     except LoginFailed as error:
-        message = provider.without_secrets(error.said)
+        message = provider.without_secrets(error.said)  # the provider's own words; the error itself reads `STEP:STATUS`
         remedies = (fix for pattern, fix in REMEDIES.items() if re.search(pattern, f"{error} {message}", re.IGNORECASE))
         problem = f'{failing_user}{error} "{message}"' if message else f"{failing_user}{error}"
         return "; ".join(filter(None, (problem, next(remedies, ""))))

@@ -24,22 +24,29 @@ def login_guard_extensions(api: httpx.URL, service: Service) -> dict[str, Any]:
     We reach a server by its address, so httpx cannot check the name. The extension does that after the handshake, and
     before the request is sent.
     """
-    listed = [httpx.URL(each) for each in service.value("patroni_api").replace(",", " ").split() if "//" in each]
+    ports_and_urls = service.value("patroni_api").replace(",", " ").split()
+    listed = [httpx.URL(each) for each in ports_and_urls if "//" in each]
     schemes = {url.scheme for url in listed}
-    mode = service.value("sslmode")
-    demands_tls = "http" not in schemes and (schemes or mode in TLS_MODES)
+    mode = service.value("sslmode")  # that of the database
+
+    # If the user has listed URLs, they decide: one with `http` allows plain text. Otherwise we follow the database.
+    demands_tls = "http" not in schemes if schemes else mode in TLS_MODES
     if api.scheme == "http" and demands_tls:
         raise NotChecked(f"{api} asks for the login without TLS", "to allow that, list its URL in patroni_api")
+
     demands_name = "https" in schemes or mode == "verify-full"
     if not service.has(CERTIFIED_NAMES) or not demands_name:
         return {}
     names = [*(url.host for url in listed), *service.value(CERTIFIED_NAMES).split(",")]
 
     def trace(event: str, facts: dict[str, Any]) -> None:
+        """Close the connection if the certificate has none of the names. httpx calls this at each step of a request."""
         if event != "connection.start_tls.complete":
             return
-        if not matching_name(facts["return_value"].get_extra_info("ssl_object").getpeercert(), names):
-            facts["return_value"].close()
+        stream = facts["return_value"]
+        certificate = stream.get_extra_info("ssl_object").getpeercert()
+        if not matching_name(certificate, names):
+            stream.close()
             raise NotChecked(f"the certificate of {api} has none of the servers' names", "list it in patroni_api")
 
     return {"trace": trace}

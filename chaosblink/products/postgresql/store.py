@@ -52,12 +52,14 @@ SELECT {postgresql.SERVER_IDENTITY_SQL} AS identity, pg_is_in_recovery() AS stan
 class Postgresql(Store):
     """Makes the writers, and reads their rows back from each server directly instead of through a pooler."""
 
+    # What the engine needs to know about this store. A stock client is a common library with its default settings.
     server = postgresql.Postgresql
     scratch = "the tables chaosblink_scratch_ops and chaosblink_scratch_accounts"
     libraries = ("psycopg", "psycopg-pool", "sqlalchemy")
     stock_clients = ("psycopg_pool", "SQLAlchemy")
-    place_keys = ("dbname",)
-    names_servers = finds_stock_writes = True
+    place_keys = ("dbname",)  # the keys of the platform file that decide where our data is
+    names_servers = True  # a writer learns which server has acknowledged a write
+    finds_stock_writes = True  # `ids` also returns the stock clients' writes
     lockout_reasons = ("28P01", "28000", "42P01", "login-refused")
     """Errors that mean our account or table is gone: wrong password, invalid authorization and undefined table."""
 
@@ -81,7 +83,10 @@ class Postgresql(Store):
         return own_sweeper().running(self.spec)
 
     def position(self, leader: Instance) -> str | set[str]:
-        """Return the end of its WAL, or its ids if it refuses to tell that. Without followers, nothing is asked."""
+        """Return what a standby must catch up with: the primary's WAL position, as text.
+
+        If we may not read that, return the set of the primary's ids. Without standbys, return an empty set.
+        """
         if len(self.servers) == 1:
             return set()
         try:
@@ -124,21 +129,23 @@ class Postgresql(Store):
 
     def _first_column(self, instance: Instance, query: str, *values: str) -> list[Any]:
         """Return the first column of a query's rows on one server."""
-        with (
-            self._route.connect(instance) as connection,
-            connection.transaction(),
-        ):  # a pooler would pass a plain SET on to others
+        # SET LOCAL needs the transaction. A pooler would pass a plain SET on to its other clients.
+        with self._route.connect(instance) as connection, connection.transaction():
             connection.execute("SET LOCAL statement_timeout = 0")
             return [row[0] for row in connection.execute(self._route.sql(query).encode(), values).fetchall()]
 
     def unlisted_leader(self) -> Instance | None:
-        """Return the service as a server if it now leads to a primary that the platform file does not list."""
+        """Return the service as a server if it now leads to a primary that the platform file does not list.
+
+        That may happen after the user's migration. LockedOut if the new primary lacks our table.
+        """
         service = Instance(
             name="", component=self.name, ordinal=0, address=self._route.address, port=self._route.port, node=""
         )
-        known = self.spec.known
+        known = self.spec.known  # the accounts and the CA
         question = postgresql.Sql(self._route.sql(_WHO_SERVES).encode())
         [serving] = asking.reply_or_raise(question, service, known, REPLY_TIMEOUT_S)
+        # A server's `identity` is its start time. We recognise a listed server by that or, without one, by its address.
         for listed in self.servers:
             identity = asking.ask_for_role(self.server, listed, known, REPLY_TIMEOUT_S).identity
             same_address = listed.is_at(serving["address"] or "") and serving["port"] in (listed.port, listed.own_port)
@@ -146,7 +153,7 @@ class Postgresql(Store):
                 return None
         if serving["standby"]:
             return None
-        # A server's identity is its start time, so a listed server that has just restarted would look unlisted.
+        # A listed server that has restarted since our first question would look unlisted, so we ask again.
         has_restarted = [serving] != asking.reply_or_raise(question, service, known, REPLY_TIMEOUT_S)
         if has_restarted:
             return None
@@ -179,7 +186,7 @@ class Postgresql(Store):
         )
 
     def check(self, leader: Instance) -> None:
-        """Create a table on the leader, write to it through the Service, and drop it."""
+        """Check before a run that the service leads to the leader: create a table there, write to it, and drop it."""
         with self._route.connect(leader) as connection:
             connection.execute("SET synchronous_commit = local")
             connection.execute(self._route.sql("CREATE TABLE IF NOT EXISTS chaos_check (run text)").encode())
@@ -196,7 +203,10 @@ class Postgresql(Store):
                 connection.execute(self._route.sql("DROP TABLE chaos_check").encode())
 
     def _check_host(self, host: Instance) -> None:
-        """Demand the leader's new table on a host of the list, because the clients may write there after a fault."""
+        """Raise PlatformError unless the leader's new table arrives on this host of the service's list.
+
+        Its arrival proves that the host is one of our servers. The clients may write there after a fault.
+        """
         exists = "SELECT to_regclass('chaos_check') IS NOT NULL"
         place = authority(host.address, host.port)
         if not self._first_column(host, exists)[0]:

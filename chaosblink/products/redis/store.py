@@ -6,6 +6,12 @@ During a fault, each of our writers appends unique ids to a list of its own. Aft
 A *path* is one writer, named like `redis-1/fresh`; a *patient* one waits for any answer instead of timing out. A *stock
 client* is redis-py with its defaults. The *edge* is a proxy that leads to the master, or the address of a managed
 Redis.
+
+`_route` says how clients reach the master. There are three set-ups:
+
+- They ask the Sentinels. BlinkChamber, our own platform, has a proxy too, but only for its first set.
+- `is_proxied`: there are Sentinels, but the user's applications go through a proxy.
+- `managed`: a provider's address is the only way, and we see neither Sentinels nor replicas.
 """
 
 from __future__ import annotations
@@ -65,16 +71,18 @@ class Redis(Store):
         return (RedisReadPath if client_kind_of(path.path) == "read" else RedisPath)(self.spec, path)
 
     def patient_paths(self) -> list[str]:
-        """Return paths that confirm each write with WAIT, or a plain one if they cannot.
+        """Return the names of the patient writers, which look for lost writes and second masters.
 
-        The timed writers never wait for a replica, because a set serves them without one.
+        All but the plain one confirm each write with WAIT; on a managed service, only if the route has `wait`. The
+        writers with a deadline never do, because they measure the outage, and a master serves them without a replica.
         """
+        # With `wait`, only confirmed writes are promised to survive, so they get a writer of their own.
         confirmed = [f"{self.name}/{PATIENT_CONFIRMED}"] if self._route.wait else []
         if self._route.managed:
             return [f"{self.name}/{PATIENT_VIA_EDGE}", *confirmed]
         if not self._can_wait():
             return confirmed or [f"{self.name}/{PATIENT_PLAIN}"]
-        paths = [f"{self.name}/{PATIENT_DIRECT}"]
+        paths = [f"{self.name}/{PATIENT_DIRECT}"]  # straight to the master
         if self._has_proxy and (self._is_administrator or self._route.is_proxied):
             paths.insert(0, f"{EDGE_REDIS}/{PATIENT_VIA_EDGE}")
         return paths + confirmed
@@ -84,7 +92,8 @@ class Redis(Store):
         if self._is_administrator:
             return True
         for server in self.servers:
-            with suppress(redis.RedisError), self._connect(server) as connection:  # a replica refuses it in any case
+            # A replica always refuses WAIT, so we try each server until the master accepts it.
+            with suppress(redis.RedisError), self._connect(server) as connection:
                 connection.wait(num_replicas=0, timeout=1)
                 return len(self.servers) > 1
         return False
@@ -112,11 +121,12 @@ class Redis(Store):
 
     @property
     def _is_administrator(self) -> bool:
+        """Whether the platform's description says that our account may run any command."""
         return self.spec.states("redis", "administrator")
 
     @property
     def _has_proxy(self) -> bool:
-        """Whether there is a proxy that leads to this master."""
+        """Whether there is a proxy that leads to this master. With several sets, it serves only the first."""
         return bool(self._route.edge_address) and self.name == store_of(EDGE_REDIS)
 
     def position(self, leader: Instance) -> int:
@@ -136,7 +146,7 @@ class Redis(Store):
         """Return the ids in all of this run's lists on one server."""
         with self._connect(instance) as connection:
             lists: list[list[str]] = [connection.lrange(name, 0, -1) for name in self._keys]
-            lists.append(connection.lrange(list_key(self.run, "applications"), 0, -1))
+            lists.append(connection.lrange(list_key(self.run, "applications"), 0, -1))  # that of the stock clients
         return [written_id for ids in lists for written_id in ids]
 
     def _replication_info(self, instance: Instance) -> redis_check.Fields:
@@ -159,7 +169,7 @@ class Redis(Store):
 
     def aliases(self) -> list[Instance]:
         """Return each server again under any other address by which a Sentinel names it, such as a Service's."""
-        if not self._route.master:  # several sets, whose Sentinels know the servers' own names
+        if not self._route.master:  # the sets are called `set-N`, and their Sentinels know the servers' own names
             return []
         servers = self.servers
         with self._connect_to_sentinel(self.spec.instances_of("sentinel")[0]) as connection:
@@ -168,13 +178,15 @@ class Redis(Store):
                 *connection.sentinel_slaves(self._route.master),
             ]
         aliases = []
-        for entry in (each for each in entries if not any(server.is_at(each["ip"]) for server in servers)):
+        for entry in entries:
+            if any(server.is_at(entry["ip"]) for server in servers):
+                continue
+            # An unknown address belongs to the server that reports the same `run_id` in INFO.
             with suppress(redis.RedisError):  # Sentinels remember replicas that are long gone
-                run_id = self._run_id(replace(servers[0], address=entry["ip"], port=int(entry["port"])))
+                address, port = entry["ip"], int(entry["port"])
+                run_id = self._run_id(replace(servers[0], address=address, port=port))
                 aliases += [
-                    replace(server, address=entry["ip"], port=int(entry["port"]))
-                    for server in servers
-                    if self._run_id(server) == run_id
+                    replace(each, address=address, port=port) for each in servers if self._run_id(each) == run_id
                 ]
         return aliases
 
@@ -245,15 +257,13 @@ class Redis(Store):
         return dict(masters[name])
 
     def _config_value(self, instance: Instance, name: str) -> str:
-        with (
-            self._connect(instance) as connection,
-            suppress(redis.ResponseError, KeyError),
-        ):  # charts often disable CONFIG
+        # Charts often disable CONFIG.
+        with self._connect(instance) as connection, suppress(redis.ResponseError, KeyError):
             return str(connection.config_get(name)[name])
         return "not readable"
 
     def check(self, leader: Instance) -> None:
-        """Ask every Sentinel for the master, and write to the address that it names."""
+        """Check before a run that every Sentinel and proxy leads to this master, and that we may write and delete."""
         master_run_id = self._run_id(leader)
         self.clean(leader)  # first, so that nothing is written that cannot be removed
         for sentinel in self.spec.instances_of("sentinel"):

@@ -1,7 +1,11 @@
-"""BlinkChamber's entry in `chaosblink.promises`: its release gates, and what the experiments' methods must know.
+"""Tells the engine where BlinkChamber's release gates are, and how reports must describe this platform.
 
-The engine reads the three paths below, and calls `completed` whenever it reads a run.json. A stand-in is a small
-program of ours that replaces a product, such as ZITADEL.
+The engine loads this module through the entry point `chaosblink.promises`. It reads the three paths below, and calls
+`completed` whenever it reads a run.json, whose content is called `facts`. Three of its keys matter here:
+
+- `stand_ins`: for each product that a substitute has replaced in the run, such as ZITADEL, a description of that.
+- `words`: the phrases that the report uses for this platform.
+- `versions`: what each kind of server has reported as its version. `identity` is ZITADEL or its stand-in.
 """
 
 from typing import Any
@@ -13,7 +17,10 @@ DESCRIPTION = PLATFORM_FOLDER / "description.yaml"
 MAINTENANCE = PLATFORM_FOLDER / "maintenance.yaml"
 FAILOVER_SCRIPTS = "Failover scripts"
 SCRIPTS = {FAILOVER_SCRIPTS: "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"}
-"""Their entry among the stand-ins. Only runs with equal entries can be combined, so the report's text is in WORDS."""
+"""The entry of `stand_ins` for the failover scripts. It also marks a run as one on BlinkChamber.
+
+Only runs with equal entries can be combined, so this text must not change. The report shows the one in WORDS.
+"""
 WORDS = {
     "platform": "BlinkChamber",
     "load": "users logged in and wrote data",
@@ -24,7 +31,7 @@ _OUR_CHART = "Helm chart and failover scripts: those of BlinkChaos, not yours."
 
 
 def completed(facts: dict[str, Any]) -> dict[str, Any]:
-    """Return run.json with today's words. Those of BlinkChamber say what its verdict is about."""
+    """Return run.json with the current WORDS, and a sentence on what was tested. Other platforms' runs stay as is."""
     facts = _with_words(facts)
     words, stand_ins = facts.get("words"), facts.get("stand_ins")
     if not (isinstance(words, dict) and isinstance(stand_ins, dict) and FAILOVER_SCRIPTS in stand_ins):
@@ -38,7 +45,8 @@ def on_stand_in(facts: dict[str, Any]) -> bool:
 
 
 def _identity_version(facts: dict[str, Any]) -> str:
-    return str(versions.get("identity")) if isinstance(versions := facts.get("versions"), dict) else ""
+    versions = facts.get("versions")
+    return str(versions.get("identity")) if isinstance(versions, dict) else ""
 
 
 def _identity(facts: dict[str, Any]) -> str:
@@ -50,7 +58,10 @@ def _identity(facts: dict[str, Any]) -> str:
 
 
 def _with_words(facts: dict[str, Any]) -> dict[str, Any]:
-    """Return run.json as it is written today. Before it had `words`, only BlinkChamber had stand-ins."""
+    """Add `words` and the scripts' entry to an old run.json of BlinkChamber.
+
+    Old files lack `words`. Among them, only those of BlinkChamber have stand-ins.
+    """
     stand_ins = facts.get("stand_ins")
     if "words" in facts or not stand_ins or not isinstance(stand_ins, dict):
         return facts

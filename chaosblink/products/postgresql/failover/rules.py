@@ -2,12 +2,18 @@
 
 The steps are: notice the failure, choose a standby, promote it, commit on it, let the clients reach it, and let the old
 primary rejoin (docs/reference/rules.md). Most rules pass their question to a `Manager`, which knows Patroni or repmgr.
+Its `candidates` are the standbys that it could promote, and its `why_...` methods return a `Finding` or None.
 
-A rule only reads. It yields a text or a `Finding` for something wrong, and a `Risk` if the next failover would still
-work. `Assumed` and `Unexamined` are caveats. `Present` notes something that must still be there after a fault.
+`@rule` takes the rule's name, its heading in the output, and the condition as a sentence. A rule only reads. It raises
+NotApplicable to be left out, and otherwise yields:
+
+- a text or a `Finding` for something wrong, or a `Risk` if the next failover would still work;
+- `Assumed` or `Unexamined` for a caveat, which does not break the rule;
+- `Present` for something that must still be there after a fault. The rules run again then, and find it in
+  `servers.present_before_fault`, which is empty before the fault.
 
 The *service* is the address that applications use. An *endpoint* is a managed database, of which we reach only the
-primary. `servers.unlisted` counts the servers that the user's platform file leaves out.
+primary. `servers.parts` is the user's platform file, if any, and `servers.unlisted` counts the servers that it omits.
 """
 
 from __future__ import annotations
@@ -48,7 +54,7 @@ _ADMIT_IN_HBA_FIX = f"add a replication line for that server above any that reje
 
 
 def manager_of(servers: Servers) -> Manager:
-    """Return the manager that has a session on the servers."""
+    """Return the manager that has a session on the servers; otherwise a generic one, which is not `is_recognized`."""
     names = {state.manager for state in servers.each(read_state, answering_servers(servers)).values()}
     for manager_class in (Patroni, Repmgr):
         if manager_class.name in names:
@@ -97,7 +103,7 @@ def quorum(servers: Servers) -> Found:
 
 
 def members(servers: Servers) -> Found:
-    """Check that the platform file lists every standby that the manager knows."""
+    """Check that the platform file lists every standby that the manager knows. `../rules.py` makes this a rule."""
     if servers.is_endpoint or not servers.parts:
         raise NotApplicable
     yield Present("the list of servers")
@@ -123,12 +129,33 @@ def members(servers: Servers) -> Found:
 def candidate(servers: Servers) -> Found:
     failover_manager = manager_of(servers)
     if not failover_manager.candidates:
-        servers.need_all_listed()
-        yield from failover_manager.ineligible.values() or [
-            Finding(f"{servers.leader.name} is the only server", "add a standby")
-        ]
+        servers.need_all_listed()  # raises NotChecked if an unlisted server might be a candidate
+        if objections := failover_manager.ineligible.values():  # one finding for each standby
+            yield from objections
+        else:
+            yield Finding(f"{servers.leader.name} is the only server", "add a standby")
         return
-    if not servers.component.service.entrances:
+
+    yield from _caveats_of_prediction(servers, failover_manager)
+    yield Successor(  # the prediction that the output shows: who would take over, and whether commits would be lost
+        servers.leader.name,
+        tuple(server.name for server in failover_manager.candidates),
+        failover_manager.loses_nothing(),
+    )
+
+    all_have_much_to_replay = all(map(failover_manager.why_slow, failover_manager.candidates))
+    if all_have_much_to_replay:
+        servers.need_all_listed()
+        for server in failover_manager.candidates:
+            # `promotion` reports a standby that is stuck.
+            if not failover_manager.why_stuck(server) and (why := failover_manager.why_slow(server)):
+                yield Risk(*why)
+
+
+def _caveats_of_prediction(servers: Servers, failover_manager: Manager) -> Found:
+    """Yield what we cannot read, although a candidate's takeover depends on it."""
+    client_addresses = servers.component.service.entrances
+    if not client_addresses:
         cause = "only pods can reach its Service" if "service" in servers.entry else "no `service` is named"
         yield Unexamined(f"whether the clients' address leads to the primary, since {cause}")
     if not failover_manager.is_recognized:
@@ -140,17 +167,6 @@ def candidate(servers: Servers) -> Found:
     ]
     if restoring:
         yield Assumed(f"restore_command returns on {', '.join(restoring)}, since a promotion waits for it")
-    yield Successor(
-        servers.leader.name,
-        tuple(server.name for server in failover_manager.candidates),
-        failover_manager.loses_nothing(),
-    )
-    if all(map(failover_manager.why_slow, failover_manager.candidates)):
-        servers.need_all_listed()
-        for server in failover_manager.candidates:
-            # `promotion` reports a standby that is stuck.
-            if not failover_manager.why_stuck(server) and (why := failover_manager.why_slow(server)):
-                yield Risk(*why)
 
 
 @rule(
@@ -164,9 +180,10 @@ def candidate(servers: Servers) -> Found:
 )
 def promotion(servers: Servers) -> Found:
     failover_manager = _manager_with_candidates(servers)
-    yield from filter(
-        None, map(failover_manager.why_stuck, failover_manager.candidates)
-    )  # it still receives WAL, so it may win
+    for server in failover_manager.candidates:
+        # A standby whose replay is stuck still receives WAL, so it may win the election.
+        if stuck := failover_manager.why_stuck(server):
+            yield stuck
     yield from failover_manager.check_promotion()
 
 
@@ -210,7 +227,8 @@ def spare_standby(servers: Servers) -> Found:
 def writable(servers: Servers) -> Found:
     failover_manager = _manager_with_candidates(servers)
     setting = "default_transaction_read_only"
-    if failover_manager.state(servers.leader).settings[setting] == "off":  # or else it may be a setting of our account
+    # If it is on even on the primary, it may be set only for our own account, and then says nothing about the others.
+    if failover_manager.state(servers.leader).settings[setting] == "off":
         for server in failover_manager.candidates:
             if (state := failover_manager.state(server)).settings[setting] == "on":
                 yield Finding(f"{setting} is on for {server.name}", state.fix_if_on_command_line(setting))
@@ -231,9 +249,9 @@ def followers(servers: Servers) -> Found:
         raise NotApplicable
     yield from failover_manager.check_following()
     for server in failover_manager.standbys:
-        if server not in failover_manager.candidates and (
-            stuck := failover_manager.why_stuck(server)
-        ):  # `promotion` has the candidates
+        if server in failover_manager.candidates:  # `promotion` reports a candidate that is stuck
+            continue
+        if stuck := failover_manager.why_stuck(server):
             yield stuck
     for successor in failover_manager.candidates:
         for server in failover_manager.standbys:
@@ -269,16 +287,20 @@ def _why_not_at_primary(servers: Servers) -> Found:
             yield f"the service does not answer ({reached['error']})"
         elif reached["standby"]:
             yield "the service leads to a standby"
-        elif (
-            reached["identity"] != servers.answers[leader].identity and not servers.present_before_fault
-        ):  # a migration may move it
+        # After a fault, another primary is no mistake: the user's migration may have moved the service.
+        elif reached["identity"] != servers.answers[leader].identity and not servers.present_before_fault:
             yield f"the service leads to another primary than {leader.name}"
 
 
 def _why_not_following(servers: Servers, client_addresses: list[tuple[str, int]]) -> Found:
-    """Yield why the clients' address would not follow a new primary, or that no reading shows it."""
+    """Yield why the clients' address would not follow a new primary.
+
+    We can tell for three kinds of address: the primary's own, a list of the servers, and a PgBouncer with a fixed
+    host. For any other, such as a load balancer, we yield the assumption that it follows.
+    """
     leader = servers.leader
     failover_manager = manager_of(servers)
+    # The servers that the clients address directly.
     listed = [server for server in servers.answers if any(is_own_address(server, *each) for each in client_addresses)]
     may_move = not failover_manager.is_recognized  # an unknown manager may take the address along
     if clients_are_pinned_to(leader, client_addresses) and not may_move:
@@ -315,6 +337,6 @@ def _why_not_following(servers: Servers, client_addresses: list[tuple[str, int]]
 def rejoin(servers: Servers) -> Found:
     failover_manager = _manager_with_candidates(servers)
     yield from failover_manager.check_rejoining()
-    yield from filter(
-        None, (failover_manager.why_cannot_follow(servers.leader, server) for server in failover_manager.candidates)
-    )
+    for successor in failover_manager.candidates:
+        if refused := failover_manager.why_cannot_follow(servers.leader, successor):
+            yield refused

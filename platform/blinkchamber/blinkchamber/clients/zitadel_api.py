@@ -45,7 +45,9 @@ class AlreadyExists(Refused):
 
 
 class ZitadelAdministration:
-    """The base class of the set-ups, with their steps. `zitadel` is a client of it, and `token` an administrator's.
+    """The steps that prepare a ZITADEL for our tests. A subclass chooses among them, and runs them in its order.
+
+    `zitadel` is an HTTP client with ZITADEL's address, and `token` is an administrator's.
 
     Run each step through `_retry`, because ZITADEL's reads and permissions lag behind its writes.
     """
@@ -144,7 +146,7 @@ def timestamp_in_days(days: int) -> str:
 
 
 def json_or_raise(answer: httpx.Response) -> Json:
-    """Return the body of a successful answer; otherwise raise Exists or Refused."""
+    """Return the body of a successful answer; otherwise raise AlreadyExists or Refused."""
     if answer.is_success:
         return dict(answer.json())
     text = " ".join(answer.text.split())

@@ -1,8 +1,11 @@
 """Breaks a leader on a local platform, and reacts within milliseconds when its failover reaches a chosen stage.
 
-A stage, such as `detected` or `promoting`, shows as a line in a server's log. `staging` has the first fault, the stage,
-and the reaction: `then` is REVERT, which ends the first fault, or the name of a second one, whose victim has the role
-`whom`. Electors are servers of another component that decide about the failover, such as Redis's Sentinels.
+For example: freeze the primary, wait until a standby logs that it is being promoted, and kill that standby at once.
+
+The plan, `staging`, names the first `fault`, the `stage` (a line in a server's log), and one of two reactions:
+
+- If `then` is REVERT, we end the first fault, so that the old leader returns in the middle of the failover.
+- Otherwise `then` names a second fault, and `whom` its victim: the candidate for leader, or a follower.
 
 Every fault is written to a journal before it is injected, and a guardian process undoes it if this process dies.
 """
@@ -44,14 +47,18 @@ def inject_at_logged_stage(target: LocalTarget, staging: StagedPlan, old_leader:
         _journal_second_fault(target, staging, old_leader, ttl) as journal_entries,
         FailoverLogs(target, old_leader) as failover,
     ):
+        # 1. Break the leader.
         first_fault = inject(target, staging.fault, staging.victim, ttl, **traits.staged_arguments(staging.fault))
         end_first_fault = _prepare_end_of_fault(target, first_fault, old_leader) if staging.then == REVERT else None
         with _realtime_priority():
+            # 2. Wait for the stage, and then for the planned delay. A sighting says where and when the stage showed.
             if staging.stage == STAGE_ELAPSED:  # no stage in the logs, but a time after the first fault
-                sighting = StageSighting(STAGE_ELAPSED, old_leader, "the fault", first_fault.t0)
+                sighting = StageSighting(STAGE_ELAPSED, old_leader, line="the fault", at=first_fault.t0)
             else:
                 sighting = failover.until(staging.stage, STAGE_TIMEOUT_S)
             due_at = wait_until_due(sighting, staging)
+
+            # 3. React.
             if end_first_fault is not None:
                 end_first_fault()
                 reacted_at = time.monotonic_ns()
@@ -61,6 +68,8 @@ def inject_at_logged_stage(target: LocalTarget, staging: StagedPlan, old_leader:
                 second_fault = inject_planned(target, journal_entries[victim.name], arm=_guardian_is_armed_already)
                 # When its signal was sent, if it has one; otherwise when it took effect.
                 reacted_at = second_fault.proof.get("signalled", second_fault.t0)
+
+    # 4. Do the work that is not urgent.
     record_stage(staging, sighting, victim, due_at, reacted_at)
     if end_first_fault is not None:  # the slow rest of the undo, and its entry in the journal
         driver.undo(target, journal.entry_path(target, first_fault.id))
@@ -80,9 +89,12 @@ def _prepare_end_of_fault(target: LocalTarget, effect: Effect, victim: Instance)
 def _journal_second_fault(
     target: LocalTarget, staging: StagedPlan, old_leader: Instance, ttl: float
 ) -> Iterator[dict[str, journal.Entry]]:
-    """Journal and guard the second fault for every server that it may hit, because that takes too long at the stage."""
+    """Journal and guard the second fault in advance, because that would take too long at the stage.
+
+    We do not know its victim yet, so we yield an entry for each possible one, by name. Unused entries are closed later.
+    """
     candidates = [] if staging.then == REVERT else peers_of(target, old_leader)
-    # The only peer will be the new leader, so the only followers that remain are the electors.
+    # A single peer will become the leader, and no follower remains. We then hit an elector, such as a Redis Sentinel.
     if staging.whom == FOLLOWER and len(candidates) == 1:
         candidates = electors_of(target, old_leader)
     if staging.then != REVERT and not candidates:

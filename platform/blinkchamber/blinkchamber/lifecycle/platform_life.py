@@ -38,7 +38,7 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     check_system()
     began = time.monotonic()
     machine = machine_resources.scaled_to_speed(machine_resources.this_machine())
-    # The optional ones that fit.
+    # Values that turn each optional part of the platform on or off, by whether it fits on this machine.
     parts = capacity.values_for_fitting_parts("local", machine, runs_real_zitadel(load_values(overrides)))
     values = load_values((json.dumps(parts), *overrides))  # the user's values win
     if why := capacity.why_machine_is_too_small(machine, values):

@@ -44,7 +44,7 @@ def create_network_and_files(layout: Layout, state: Path, vault_binary: Path | N
     authority = CertificateAuthority(layout.name, renewed=renews_certificates)
     (state / "ca.crt").write_bytes(authority.certificate())
     if renews_certificates:
-        write_private(state / "secrets" / "ca.pem", authority.with_key())  # until Vault has it
+        write_private(state / "secrets" / "ca.pem", authority.with_key())  # the CA's key stays here until Vault has it
     for folder in ("logs", "faults"):
         (state / folder).mkdir(mode=0o700)
     for component in COMPONENT_NAMES:
@@ -56,7 +56,7 @@ def create_network_and_files(layout: Layout, state: Path, vault_binary: Path | N
         install_program(vault_binary, state / "bin" / "vault")
     else:
         install_program(preflight.openbao_path().resolve(), state / "bin" / "bao")
-        (state / "bin" / "vault").symlink_to("bao")  # the documented procedures call it `vault_binary`
+        (state / "bin" / "vault").symlink_to("bao")  # the documented procedures call it `vault`
     for instance in layout.instances():
         _fill_instance_folder(layout, state, instance, authority)
 
