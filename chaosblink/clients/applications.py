@@ -39,7 +39,7 @@ def stock_client_factories(spec: Spec) -> dict[str, Callable[[Spec], Write]]:
     """Return a function that connects each stock client, by its path. Those that the accounts forbid are left out."""
     all_stores = [stores.store_named(spec, name) for name in stores.names_on_platform(spec)]
     paths = [
-        PathSpec(f"{store.name}/{library}", interval_ms=0, deadline_ms=0)  # `allowed` needs only the name
+        PathSpec(f"{store.name}/{library}", interval_ms=0, deadline_ms=0)  # `allowed_paths` needs only the name
         for store in all_stores
         for library in store.stock_clients
     ]

@@ -109,9 +109,7 @@ def list_if_allowed(api: Api, path: str, **query: Any) -> list[Json] | None:
 
 def _servers_in(pod: Json, installer: Installer, services: list[Json], all_signs: dict[str, Signs]) -> list[_Server]:
     """Return the servers in a pod. `services` are those that select the pod."""
-    containers = [
-        container for container in pod["spec"]["containers"] if not is_proxy_or_exporter(container)
-    ]  # no proxies
+    containers = [container for container in pod["spec"]["containers"] if not is_proxy_or_exporter(container)]
     service_ports = [port for service in services for port in service["spec"].get("ports") or []]
     target_ports = [port.get("targetPort", port["port"]) for port in service_ports]  # numbers or names
     if installer.kind and containers:

@@ -1,9 +1,14 @@
 """Makes the promises that judge the experiments on a user's platform file. A promise is a limit that a run checks.
 
-They come from the engine's templates. In a template, `applies_to` and `needs` say which experiments it judges, and
-`for_each` repeats it for each store or *path*, which is an HTTP request to the user's application. Each `$word` in it
-is filled in from the experiment. The name of a bound, such as the accepted outage `back_within`, is filled in from the
-file's settings.
+`promises_for` makes them from the templates in judgement/promises.yaml. In short, a template has keys like these:
+
+    id: $component-is-back
+    applies_to: {except: [storm]}   # the experiments that it judges, by their tags
+    needs: {store: true}            # what the platform must have; see `_values_for_needs`
+    bound: back_within              # a number, or the name of a limit in the platform file
+
+Each `$word` is filled in from the experiment. With `for_each`, a template is repeated for each store (a replicated
+database) or for each *path*, which is an HTTP request to the user's application.
 
 Of a *managed* service we see only one endpoint. A *storm* is an experiment with random faults in all stores.
 """
@@ -107,7 +112,7 @@ class _PromiseMaker:
     def _values_for_needs(self) -> dict[str, str | bool]:
         """Return the value of each key that a template's `needs` may ask for."""
         store = self._store_classes.get(self._faulted_store)
-        hit = (
+        stores_under_fault = (
             [self._store_classes[name] for name in self._affected if name in self._store_classes]
             if self._experiment.storm_s
             else [store]
@@ -121,8 +126,10 @@ class _PromiseMaker:
             "other_stores": any(name != self._faulted_store for name in self._store_classes),
             "safe_stores": bool(self._lossless_stores),
             "may_lose": bool(store and self._tolerated_loss_s(self._faulted_store)),
-            "names_servers": all(each and each.names_servers for each in hit),  # an answer shows which server sent it
-            "all_write": bool(store and store.server.all_write),
+            # A store's answer shows which server sent it:
+            "names_servers": all(each and each.names_servers for each in stores_under_fault),
+            "all_write": bool(store and store.server.all_write),  # the store has no leader
+            # We run ordinary client libraries ("stock clients") against the store under fault, or against any store:
             "applications": self._faulted_store in with_stock_clients,
             "stock_clients": bool(with_stock_clients),
             "logins": plugins.load("paths", LOGIN_PATH).component in self._file_settings.components,
@@ -142,10 +149,7 @@ class _PromiseMaker:
     def _for_each_path(self, template: dict[str, Any]) -> Iterator[Promise]:
         """Yield a promise for each path of the user's application, with that path's own bounds."""
         for name, request in self._file_settings.paths.items():
-            # `for_each: path` selects every path. The other values select those whose writes we read back, by
-            # whether some of these may be lost.
-            selector = next((key for key in ("may_lose", READ_BACK_KEY) if key in request), "")
-            if template["for_each"] in ("path", selector):
+            if _selects_path(template["for_each"], request):
                 bounds = {
                     key: scalars.parse_whole_duration(request[key])
                     for key in ("back_within", "may_lose")
@@ -216,6 +220,7 @@ class _PromiseMaker:
             else experiment_selection.chaosblink_extension(experiment.content)["event"]
         )
         fault_name = experiment.name.removeprefix(f"{experiment.component}-")
+        loses_only_before = is_default and not self._file_settings.managed
         return more | {
             "component": STORM if experiment.storm_s else experiment.component,
             "store": self._faulted_store,
@@ -224,12 +229,19 @@ class _PromiseMaker:
             "origin": "we undo the fault" if we_undo_it else event,
             "suffix": "" if is_default else f"-after-{fault_name}",  # of the promise's id
             "since": "heal" if we_undo_it else "t0",  # a recovery counts from the undo, or from the hit
-            "side": "before"
-            if is_default and not self._file_settings.managed
-            else "around",  # where writes may be lost
+            "side": "before" if loses_only_before else "around",  # on which side of the fault writes may be lost
             "safe_stores": ",".join(self._lossless_stores),
             "copies": dict(self._server_counts),
         }
+
+
+def _selects_path(for_each: str, request: Mapping[str, Any]) -> bool:
+    """Return whether a template's `for_each` selects the path that the platform file describes as `request`."""
+    if for_each == "path":
+        return True
+    if "may_lose" in request:  # some of its writes may be lost
+        return for_each == "may_lose"
+    return READ_BACK_KEY in request and for_each == READ_BACK_KEY  # we read its writes back, and none may be lost
 
 
 def _labels_of_users_experiment(experiment: Experiment) -> experiment_selection.Labels:

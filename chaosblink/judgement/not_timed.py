@@ -4,7 +4,11 @@ If it does, the verdict is "not timed": the platform is neither blamed nor clear
 the round, lets `late_rules` decide, and adds the reason to the finding.
 
 A promise is a checker function with a bound, such as "writes are back within 8 s", and `finding` is its result. A slow
-machine gets an *allowance*: a higher bound, or some timeouts that count as successes.
+machine gets an *allowance*: a higher bound, or some timeouts that count as successes. If writes were back after 10 s,
+and the machine was slow for 3 s of those, the bound becomes 11 s and the finding is not timed.
+
+The machine is *slow* while a fixed piece of work takes too long (`Slowness`). Its cores are *full* if they have almost
+no idle time, however fast they are.
 """
 
 from __future__ import annotations
@@ -78,9 +82,10 @@ class _MachineTrouble:
 
 def excuse_slow_machine(recorded: Round, promise: Promise, finding: Finding, recheck: Recheck) -> Finding:
     """Return a finding as not timed if a slow machine explains it. `recheck` calls the promise's checker again."""
+    # 1. The finding stays unless the machine had trouble, and its speed can matter to this finding.
     checker = get_checker(promise.checker)
     is_excusable = finding.verdict in ("fail", "unknown") and not finds_data_damage(promise.checker)
-    if not is_excusable or recorded.why_unusable(T0, *checker.NEEDS):
+    if not is_excusable or recorded.why_unusable(T0, *checker.NEEDS):  # it lacks the fault's time, or a needed file
         return finding
     critical_spans = allowance.spans_where_speed_mattered(recorded, checker.kind, finding)
     if not critical_spans:
@@ -89,6 +94,7 @@ def excuse_slow_machine(recorded: Round, promise: Promise, finding: Finding, rec
     if trouble is None:
         return finding
 
+    # 2. Judge again with the allowance, and let the first rule that fits these facts decide.
     with_allowance = allowance.judge_with_allowance(recorded, promise, finding, recheck, critical_spans)
     time_could_help = finding.verdict == "fail" and checker.kind is not Kind.LEADER_CHANGES
     timing = Timing(
@@ -103,6 +109,7 @@ def excuse_slow_machine(recorded: Round, promise: Promise, finding: Finding, rec
     if rule not in _REASON_TEMPLATES:
         return finding
 
+    # 3. Add the rule's reason. Some rules confirm the verdict, and only say why the machine is no excuse.
     finding = finding.plus(_reason(rule, trouble, with_allowance))
     if verdict == finding.verdict:
         return finding
@@ -150,7 +157,8 @@ def _machine_trouble(recorded: Round) -> _MachineTrouble | None:
     """Return what was wrong with our machine in a round; None if nothing was."""
     slowness = Slowness(recorded.events)
     were_cores_full = cores_full_before_fault(recorded)
-    slow_ns = sum(end - start for start, end in slowness.stretches(drains_ns=0))
+    slow_spans = slowness.stretches(drains_ns=0)  # without the time that queues need to drain afterwards
+    slow_ns = sum(end - start for start, end in slow_spans)
     stalled_ns = sum(end - start for start, end in client_stalls(recorded))
     if not (were_cores_full or slow_ns or stalled_ns):
         return None

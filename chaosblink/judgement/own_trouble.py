@@ -1,8 +1,10 @@
-"""Judges a round whose recording our own trouble has spoilt. It keeps no promise, and breaks one only with proof.
+"""Finds the failures that a round (one injected fault) proves although our own recording of it is damaged.
 
-Own trouble means that one of our recording processes died, or that our disk was full. Some files then lack their last
-lines. `RecordingTrouble` says `since` when (ns), and which files are `damaged`. A promise is a release gate, which a
-`Checker` judges from the files that it NEEDS.
+If one of our recording processes died, or our disk was full, some files lack their last lines. `RecordingTrouble` says
+`since` when (ns), and which files are `damaged`. Such a round can never pass, but a real failure must still count.
+
+`one_round` calls `proven_failure` for each promise, which is a limit such as "no write is lost". A `Checker` tests the
+promise on the files that it NEEDS, and returns a `Finding` with a verdict and the `measured` figure.
 """
 
 from __future__ import annotations
@@ -22,7 +24,12 @@ _UNFLUSHED_NS = 1_500_000_000
 def proven_failure(
     recorded: Round, trouble: RecordingTrouble, checker: Checker, check: Callable[[Round], Finding]
 ) -> Finding | None:
-    """Return the failure that the intact evidence proves; None if there is none. `check` applies the checker."""
+    """Return the failure that the intact evidence proves; None if there is none. `check` applies the checker.
+
+    1. If the missing lines cannot mislead the checker, it judges the whole round.
+    2. Two leaders at once, and an outage that had ended, are judged on the part before the trouble.
+    3. Nothing else can be proven.
+    """
     if _has_its_evidence(checker, trouble):
         finding = check(recorded)
     elif checker.wrong_data == "two leaders":  # what was seen before the trouble is proof enough
@@ -40,14 +47,16 @@ def _has_its_evidence(checker: Checker, trouble: RecordingTrouble) -> bool:
     """Return whether missing lines cannot make a checker fail."""
     if checker.is_about_loss:  # missing lines hide acknowledged writes, but invent none
         return True
-    is_about_service = checker.TIMING or (HISTORY in checker.NEEDS and not checker.wrong_data)
+    reads_clients_operations = HISTORY in checker.NEEDS
+    looks_for_wrong_data = bool(checker.wrong_data)  # `wrong_data` names the damage, such as "wrong reads"
+    is_about_service = checker.TIMING or (reads_clients_operations and not looks_for_wrong_data)
     if is_about_service:  # missing operations look like an outage
         return False
     return set(checker.NEEDS).isdisjoint(trouble["damaged"])
 
 
 def _part_before_trouble(recorded: Round, trouble: RecordingTrouble) -> Round:
-    """Return the part of a round that all recorders have stored."""
+    """Return the part of a round that all recorders have stored. Each kind of client has its own list of operations."""
     end = trouble["since"] - _UNFLUSHED_NS
     return replace(
         recorded,

@@ -57,9 +57,8 @@ def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
         return rate_choice.default_rates(costs, spare_cores=None, settings=target.settings)
 
     machine_slowness = measure_slowness(target)
-    platform_cores = extras.for_target(
-        target
-    ).cores_under_load()  # 0 if the platform states no need for arriving people
+    # The cores that the platform says it needs under Locust's usual load. With 0, Locust gets no arrival rate.
+    platform_cores = extras.for_target(target).cores_under_load()
     node_cores = psutil.cpu_count() or 1
     real_cores = node_cores if names.in_pod() else allowed_cores()  # our pod's CPU limit does not bind the servers
     cores = real_cores / machine_slowness

@@ -20,7 +20,7 @@ from chaosblink.waiting import until
 PYTEST_PID_VARIABLE = "CHAOSBLINK_PYTEST"
 """Variable of the run: the pid of the pytest that started it."""
 
-# The variable BLOCK names the shared folder. These files appear in it, in this order:
+# BLOCK_FOLDER_VARIABLE names the shared folder. These files appear in it, in this order:
 ROUND = "round"
 """The run writes the folder of the round that will inject the fault."""
 UNSERVED = "unserved.json"

@@ -72,9 +72,8 @@ def write_text(path: Path, text: str) -> None:
     """Write a whole file without secrets, or leave the old one as it is; FileError with the cause and next step."""
     temporary = path.with_name(f".{os.getpid()}.part")
     try:
-        temporary.write_text(
-            without_known_secrets(text), encoding="utf-8", errors="replace"
-        )  # a file's name may not be UTF-8
+        # The text may quote a file's name that is not UTF-8.
+        temporary.write_text(without_known_secrets(text), encoding="utf-8", errors="replace")
         temporary.replace(path)
     except OSError as error:
         with contextlib.suppress(OSError):

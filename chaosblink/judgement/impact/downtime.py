@@ -1,9 +1,13 @@
-"""Finds the time without writes in each round of an experiment, and the promise that limits it.
+"""Finds how long writes were down in each round of an experiment, for the report. Logins are left out.
 
-A round is one injection of a fault. A path is one measuring client, such as `postgresql/fresh`, and a round's downtime
-is that of its worst writing path. A promise is an assertion such as "these paths are back within `bound` ms". A checker
-tests it, and its `Verdict` is the result over all rounds. One promise may cover writers and logins together, so the
-report needs this module to tell how the writes alone fared.
+A round is one injection of a fault, and a path is one measuring client, such as `postgresql/fresh` or `login`. A
+promise says "these paths are back within `bound` ms". Its checker has already given it a `Verdict` for all rounds.
+
+The verdict is not enough, because one promise may cover writers and logins. Say that its bound is 6 s, two writers are
+down for 3 s and 4 s, and logins for 9 s. The verdict is `fail` with 9 s. This module finds the downtime of 4 s, which
+is that of the worst writer, and notes that only the logins were late.
+
+`downtimes_worst_first` returns a `Downtime` for each promise, which holds a `RoundDowntime` for each round.
 """
 
 from __future__ import annotations
@@ -24,7 +28,7 @@ OUTAGE_CHECKERS = (WHOLE_OUTAGE_CHECKER, EACH_OUTAGE_CHECKER, AFTER_HEAL_CHECKER
 """Checkers that limit a path's whole time without service, each interruption, or the time after the fault's end."""
 
 RoundT = TypeVar("RoundT", bound=MeasuredRound)
-"""The class of the rounds. The report's has more fields, which explain an outage."""
+"""A round with its recording (`recorded`) and each path's outage (`paths`). The report passes a subclass."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,23 +45,25 @@ class RoundDowntime(Generic[RoundT]):
 
     @property
     def complete(self) -> bool:
-        """Whether writes were back at the end; otherwise `ms` is only a lower bound."""
+        """Whether writes were back at the end, or never failed; otherwise `ms` is only a lower bound."""
         return self.outage.ended or not self.outage.failed
 
 
 @dataclass(frozen=True, slots=True)
 class Downtime(Generic[RoundT]):
-    """The times without writes under one promise, or under none (`checker` is then empty)."""
+    """The times without writes in all rounds, for the writers that one promise covers."""
 
     checker: str
+    """The name of the promise's checker; empty if no promise limits the time without writes."""
     bound: float | None
     verdict: str
-    """The promise's own verdict."""
+    """The promise's own verdict, which the logins may have decided."""
     rounds: list[RoundDowntime[RoundT]]
+    """The rounds on which the verdict rests."""
     not_counted: list[RoundDowntime[RoundT]]
-    """The attempts that a repeat has replaced."""
+    """The rounds that the verdict ignores, because they were repeated, for example after our own clients were late."""
     judged_ms: float | None
-    """The figure that is compared with the bound."""
+    """The time to compare with the bound. It may differ from `worst.ms`; see `judged_outage_ms`."""
     only_logins_late: bool = False
     """Whether the writes were in time, under a promise that was not kept and also covers logins."""
 
@@ -77,12 +83,15 @@ def downtimes_worst_first(verdicts: Sequence[Verdict], rounds: Sequence[RoundT])
 
     Without such a promise, there is one entry for all writers.
     """
-    about_writes = [each for each in verdicts if each.checker in OUTAGE_CHECKERS and covers_a_writer(each.terms.paths)]
-    if promised := [_downtime_under_promise(each, rounds) for each in about_writes if each.verdict != NOT_RUN]:
-        return sorted(promised, key=_importance)
-    longest = (_longest_downtime(measured, [path.path for path in measured.paths]) for measured in rounds)
-    with_writes = [downtime for downtime in longest if downtime]
-    return [Downtime(checker="", bound=None, verdict=NOT_RUN, rounds=with_writes, not_counted=[], judged_ms=None)]
+    about_writes = [each for each in verdicts if _limits_time_without_writes(each)]
+    if not about_writes:
+        return [_downtime_without_promise(rounds)]
+    return sorted((_downtime_under_promise(each, rounds) for each in about_writes), key=_importance)
+
+
+def _limits_time_without_writes(verdict: Verdict) -> bool:
+    """Return whether a verdict's promise is about a writer's outage, and was checked. `terms` describe the promise."""
+    return verdict.checker in OUTAGE_CHECKERS and covers_a_writer(verdict.terms.paths) and verdict.verdict != NOT_RUN
 
 
 def covers_a_writer(paths: Sequence[str]) -> bool:
@@ -101,35 +110,54 @@ def _importance(downtime: Downtime[RoundT]) -> tuple[int, bool, float]:
     return DISPLAY_ORDER.index(downtime.verdict), downtime.only_logins_late, -longest
 
 
+def _downtime_without_promise(rounds: Sequence[RoundT]) -> Downtime[RoundT]:
+    """Return the downtimes of all writers, with no bound and no verdict."""
+    longest = (_longest_downtime(measured, [path.path for path in measured.paths]) for measured in rounds)
+    with_writes = [downtime for downtime in longest if downtime]
+    return Downtime(checker="", bound=None, verdict=NOT_RUN, rounds=with_writes, not_counted=[], judged_ms=None)
+
+
 def _downtime_under_promise(verdict: Verdict, rounds: Sequence[RoundT]) -> Downtime[RoundT]:
     """Return the downtimes of the writers that one promise covers."""
-    paths = verdict.terms.paths
     counted: list[RoundDowntime[RoundT]] = []
     not_counted: list[RoundDowntime[RoundT]] = []
     for measured in rounds:
-        if not (longest := _longest_downtime(measured, paths)):
+        longest = _longest_downtime(measured, verdict.terms.paths)
+        if longest is None:
             continue
         if verdict.counts_round(measured.recorded.number):
             counted.append(longest)
         else:
             not_counted.append(longest)
-    downtime = Downtime(verdict.checker, verdict.bound, verdict.verdict, counted, not_counted, judged_ms=verdict.worst)
+    checkers_ms = verdict.worst  # the longest time that the checker found, which may be that of the logins
+    downtime = Downtime(verdict.checker, verdict.bound, verdict.verdict, counted, not_counted, judged_ms=checkers_ms)
+    # Our outages count from the fault's start, so they cannot replace a time that counts from its end.
     if not counted or verdict.checker == AFTER_HEAL_CHECKER:
         return downtime
+    return _judged_without_logins(downtime, verdict)
 
-    # The verdict's own figure may be that of the logins, so the writers' is taken from the rounds.
-    judged_ms = max(
+
+def _judged_without_logins(downtime: Downtime[RoundT], verdict: Verdict) -> Downtime[RoundT]:
+    """Take `judged_ms` from the writers alone, and note whether only the logins missed the bound."""
+    paths = verdict.terms.paths
+    writers_ms = max(
         judged_outage_ms(outage, each.round.recorded, verdict)
-        for each in counted
+        for each in downtime.rounds
         for outage in _outages_of_writers(each.round, paths)
     )
-    writes_in_time = bool(verdict.bound and judged_ms <= verdict.bound) and all(each.complete for each in counted)
-    only_logins_late = writes_in_time and LOGIN_PATH in paths and verdict.verdict in (FAIL, NOT_TIMED)
-    return replace(downtime, judged_ms=judged_ms, only_logins_late=only_logins_late)
+    is_within_bound = bool(verdict.bound and writers_ms <= verdict.bound)
+    writes_in_time = is_within_bound and all(each.complete for each in downtime.rounds)
+    missed_its_bound = verdict.verdict in (FAIL, NOT_TIMED)  # "not timed": our own slow machine may be to blame
+    only_logins_late = writes_in_time and missed_its_bound and LOGIN_PATH in paths
+    return replace(downtime, judged_ms=writers_ms, only_logins_late=only_logins_late)
 
 
 def judged_outage_ms(outage: Outage, recorded: Round, verdict: Verdict) -> float:
-    """Return the time that a promise about the whole outage, or about each interruption, compares with its bound."""
+    """Return the time that a verdict's promise compares with its bound.
+
+    For interruptions of 3 s and 2 s, that is 3 s if it limits each of them, and 5 s if it limits the whole outage.
+    If operations kept failing beyond the bound although the outage was within it, that longer time counts.
+    """
     bound = inf if verdict.bound is None else verdict.bound
     return (
         outage.longest_ms_for_bound(recorded, bound)

@@ -5,7 +5,8 @@ of clients write: our probers, client libraries with their usual settings, and t
 is known by its path, such as `postgresql/fresh`.
 
 An experiment injects one fault in several rounds, and a `MeasuredRound` has the figures of one. A `Verdict` is the
-result of one promise (a checker function with a bound) over all rounds.
+result of one promise (a checker function with a bound) over all rounds. Two kinds of promise are about writers: one
+limits their time without service (`Downtime`), and the other says that no write fails (`no_failures`).
 """
 
 from __future__ import annotations
@@ -51,7 +52,9 @@ class WriteImpact:
     """What happened to our own writers. The user's applications count only if we wrote to no store ourselves."""
 
     verdict: str
+    """The worst of all verdicts that this row covers."""
     time: OutageTime
+    """The main figure, and what is promised about it."""
     downtime: Downtime[MeasuredRound]
     """The rounds behind `time`."""
     other_store_ms: float
@@ -87,8 +90,9 @@ def write_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -
 
     # 2. Writers may have stayed slow, or a client library may have needed longer than our probers.
     aftermath = aftermath_for(verdicts, rounds, _is_our_writer)
-    probers = {path.path for measured_round in rounds for path in measured_round.paths}
-    late_library = None if aftermath.needed_undo else worst_verdict(filter(_is_late_library, verdicts))
+    paths_that_needed_undo = aftermath.needed_undo  # they were served again only after we undid the fault
+    probers = {path.path for measured_round in rounds for path in measured_round.paths}  # libraries are not in `paths`
+    late_library = None if paths_that_needed_undo else worst_verdict(filter(_is_late_library, verdicts))
 
     return WriteImpact(
         verdict=worst_judgement(time.verdict, aftermath.verdict, late_library.verdict if late_library else NOT_RUN),
@@ -98,8 +102,8 @@ def write_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -
         no_failures=no_failures,
         failed=_sum_of_rounds(no_failures) if no_failures else 0,
         worse=aftermath.worse,
-        prober_needed_undo=bool(aftermath.needed_undo & probers),
-        library_needed_undo=bool(aftermath.needed_undo - probers),
+        prober_needed_undo=bool(paths_that_needed_undo & probers),
+        library_needed_undo=bool(paths_that_needed_undo - probers),
         needs_victims=bool(time.ms) and any(measured_round.served.needs_victims for measured_round in rounds),
         late_library=late_library,
         unlimited_library=_unlimited_library(verdicts, rounds, at_least_ms=(time.ms or 0) + MIN_EXTRA_LIBRARY_MS),
@@ -129,18 +133,11 @@ def _forbids_failed_writes(verdict: Verdict) -> bool:
 def _time_without_writes(downtime: Downtime[MeasuredRound], no_failures: Verdict | None) -> OutageTime:
     """Return the worst round's time, together with what is promised about it."""
     worst = downtime.worst
-    ms = None
-    if worst and (worst.ms or (worst.complete and downtime.verdict != UNKNOWN)):
-        ms = worst.ms  # only a complete recording can prove a time of 0
-
-    if downtime.checker:  # a promise limits the time; a bound of 0 means that no write may fail
-        allows_no_failure = not downtime.bound
-    elif no_failures:
-        # If writes failed and the promise was kept all the same, it must be about other stores.
-        is_about_other_stores = no_failures.verdict == PASS and any(each.ms for each in downtime.rounds)
-        allows_no_failure = not is_about_other_stores
-    else:
-        allows_no_failure = False
+    ms = None  # not measured
+    if worst:
+        proves_zero = worst.complete and downtime.verdict != UNKNOWN  # otherwise a time of 0 may only be missing data
+        if worst.ms or proves_zero:
+            ms = worst.ms
 
     return OutageTime(
         ms=ms,
@@ -149,13 +146,27 @@ def _time_without_writes(downtime: Downtime[MeasuredRound], no_failures: Verdict
         checker=downtime.checker,
         bound=downtime.bound,
         judged_ms=downtime.judged_ms,
-        allows_no_failure=allows_no_failure,
+        allows_no_failure=_no_write_may_fail(downtime, no_failures),
+        # Older releases counted only failed requests as an outage, and not those that hang (are "held").
         by_older_rule=bool(worst and not worst.round.recorded.rules.counts_held_requests),
         by_round={each.round.recorded.number: each.outage for each in downtime.rounds},
     )
 
 
+def _no_write_may_fail(downtime: Downtime[MeasuredRound], no_failures: Verdict | None) -> bool:
+    """Return whether the writers in `downtime` were promised that none of their writes fails."""
+    a_promise_limits_the_time = bool(downtime.checker)
+    if a_promise_limits_the_time:
+        return not downtime.bound  # a bound of 0 ms
+    if no_failures is None:
+        return False
+    # If writes failed and the promise was kept all the same, it must be about other stores.
+    is_about_other_stores = no_failures.verdict == PASS and any(each.ms for each in downtime.rounds)
+    return not is_about_other_stores
+
+
 def _longest_of_a_store(others: Sequence[Downtime[MeasuredRound]]) -> float:
+    """Return the longest of these downtimes in ms, without those of the user's applications."""
     worst_rounds = [each.worst for each in others if each.worst]
     return max((each.ms for each in worst_rounds if not each.outage.path.startswith(USER_PATH_PREFIX)), default=0)
 
@@ -175,6 +186,7 @@ def _unlimited_library(
     verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound], at_least_ms: float
 ) -> LibraryOutage | None:
     """Return the longest outage of a library on a store for which libraries have no promise."""
+    # A promise selects its stores with a word such as `all`. By default, it means the store under fault.
     selectors = [each.terms.stores or "under-fault" for each in verdicts if each.checker in _LIBRARY_CHECKERS]
     outages = []
     for measured_round in rounds:

@@ -73,7 +73,7 @@ class Listing:
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """A StatefulSet or Deployment; `is_pod_ready` counts only pods of the newest revision."""
+    """A StatefulSet or Deployment; `ready` counts only pods of the newest revision."""
 
     name: str
     namespace: str

@@ -43,13 +43,13 @@ SESSION_LIFETIME_S = 3600
 """The lifetime of a session at ZITADEL, in case nothing ends it: twice the longest storm."""
 VIA_PASSWORD_GRANT = "the password grant, without a login page"
 REFUSED_GRANT = re.compile(f"^$|invalid_grant|{MENTIONS_PASSWORD.pattern}", re.IGNORECASE)
-"""The words with which a token endpoint may refuse a password."""
+"""The words with which a token endpoint may refuse a password. A refusal without any words counts too."""
 
 
 def login_steps_for(
     issuer: str, account: dict[str, str], on_session_opened: OnSessionOpened = lambda _: None
 ) -> LoginSteps:
-    """Return the login that fits an account."""
+    """Return the login that fits an account: ZITADEL's own if it has a login client's token or asks for the forms."""
     if "login_client_token" not in account and account.get("login") != "forms":
         return password_grant(issuer, account, on_session_opened)
     return _zitadel_login(account, on_session_opened)
@@ -95,7 +95,14 @@ def tokens_after_grant(step: str, old_tokens: Tokens, granted: Response) -> Toke
 
 
 def _zitadel_login(account: dict[str, str], on_session_opened: OnSessionOpened) -> LoginSteps:
-    """Log in as the application's users do. The first login finds out how, and notes that in the account."""
+    """Log in at ZITADEL as the application's users do. `account["login"]` says how:
+
+    - `forms`: through the HTML forms of login v1;
+    - `api`: through the session API alone;
+    - `page`: through the session API, after a request to login v2's page if `login_service` has its address.
+
+    If the account does not say, the first login finds out whether it is `forms` or `page`, and notes that there.
+    """
     client = {
         key: account.get(key, "") for key in (*_CLIENT_KEYS, "redirect_uri", "login_client_id", "login_client_token")
     }

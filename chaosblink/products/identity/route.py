@@ -1,8 +1,8 @@
 """All that our clients need to log in at an identity provider.
 
 A platform that we have set up has many seeded users, and gets a `LoginRoute`. On the user's own platform, they give us
-a few test users, and we get an `OpenIdRoute`. `described` builds each from the platform's description, or returns None
-if that is of the other kind.
+a few test users, and we get an `OpenIdRoute`. `from_services` builds each from the platform's services, or returns
+None if the platform is of the other kind.
 """
 
 from __future__ import annotations

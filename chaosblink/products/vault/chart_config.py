@@ -1,9 +1,11 @@
-"""Reads the configuration of a Vault or OpenBao server from rendered manifests, for `chart_rules.py`.
+"""Reads the configuration of a Vault or OpenBao server from a Helm chart's rendered manifests.
 
-The configuration is HCL or JSON, in a mounted file or a variable. It consists of blocks with a type, such as
-`storage "raft" { ... }`.
+The rules in `chart_rules.py` use it to judge a chart without installing it. The configuration is HCL or JSON, in a
+mounted file or a variable. A block such as `storage "raft" { path = "/data" }` has the *key* `storage` and the *type*
+`raft`, and is parsed to `{"storage": {"raft": {"path": "/data"}}}`.
 
-A container's `unseen_settings` names a ConfigMap or Secret that it uses, but that the manifests lack.
+`mapping_at(data, *keys)` and its like follow nested keys, and return an empty value if one is missing. A container's
+`unseen_settings` names a ConfigMap or Secret that it uses, but that the manifests lack.
 """
 
 from __future__ import annotations
@@ -41,7 +43,7 @@ def _hcl_parser() -> Any:
 @lru_cache(maxsize=MOST_OBJECTS)
 def parse_config(content: str) -> dict[str, Any] | None:
     """Return a configuration in HCL 1 or JSON; None if it is invalid."""
-    # The library keeps only the last of two blocks with the same type, so each gets a suffix.
+    # The library keeps only the last of two blocks with the same type, so each type gets its position: `tcp#120`.
     content = _REPEATABLE.sub(lambda block: f'{block[1]} "{block[2]}#{block.start()}"', content)
     with suppress(ValueError, IndexError, TypeError, AttributeError, RecursionError):
         is_json = content.lstrip().startswith("{")
@@ -67,20 +69,21 @@ def blocks_under(data: Any, key: str) -> list[dict[str, Any]]:
 
 def config_blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
     """Return the type and the settings of each block such as `listener "tcp"`."""
-    found = [block for content in config_texts(server) for block in blocks_under(parse_config(content), key)]
-    return [
-        (str(block_type).partition("#")[0], settings)  # without the suffix from `parse_config`
-        for block in found
-        for block_type in block
-        for settings in blocks_under(block, block_type)
-    ]
+    blocks: list[tuple[str, dict[str, Any]]] = []
+    for content in config_texts(server):
+        for by_type in blocks_under(parse_config(content), key):
+            for suffixed_type in by_type:
+                block_type = str(suffixed_type).partition("#")[0]  # without the suffix from `parse_config`
+                blocks += [(block_type, settings) for settings in blocks_under(by_type, suffixed_type)]
+    return blocks
 
 
 def storage_of(server: Container) -> tuple[str, dict[str, Any]]:
-    """Return the storage's type and settings; no type if the manifests do not show it."""
+    """Return the storage's type and settings; an empty type if the manifests do not show it."""
     if "-dev" in " ".join(server.command_line).split():
         return "inmem", {}
-    return (config_blocks(server, "storage") or config_blocks(server, "backend") or [("", {})])[-1]
+    blocks = config_blocks(server, "storage") or config_blocks(server, "backend")  # `backend` is the older name
+    return blocks[-1] if blocks else ("", {})
 
 
 def listeners_of(server: Container) -> list[tuple[str, str]]:
@@ -117,8 +120,12 @@ def has_seal(server: Container) -> bool:
 
 
 def vault_servers(release: ChartRelease) -> Iterator[tuple[Container, Undecided | None]]:
-    """Yield each Vault container, with `Undecided` if the manifests do not show its storage, or else `HOLDS`."""
+    """Yield each Vault container, with the reason why no rule can judge it; HOLDS (None) if there is no such reason.
+
+    Every configuration has a storage. If we see none, the real configuration is somewhere that we cannot read.
+    """
     for server in release.servers_of_kind("vault"):
         is_invalid = any(parse_config(one) is None for one in config_texts(server))
         source = server.unseen_settings or ("a file that is no valid HCL" if is_invalid else "a script, or its image")
-        yield server, HOLDS if storage_of(server)[0] else Undecided(f"{server} gets its configuration from {source}")
+        storage_type, _ = storage_of(server)
+        yield server, HOLDS if storage_type else Undecided(f"{server} gets its configuration from {source}")

@@ -76,13 +76,11 @@ def _variable_prefixes(url: Url, asked: Member) -> tuple[str, ...]:
     def ask_product(tls_prefixes: tuple[str, ...]) -> tuple[str, ...]:
         with _http_client(url, tls_prefixes) as client:
             health = _get_json(client, url, asked, tls_prefixes, "sys/health")
-        return (
-            _VAULT_PREFIXES
-            if "enterprise" in health or health["version"].startswith(("0.", "1."))
-            else _OPENBAO_PREFIXES
-        )
+        is_vault = "enterprise" in health or health["version"].startswith(("0.", "1."))
+        return _VAULT_PREFIXES if is_vault else _OPENBAO_PREFIXES
 
-    with suppress(httpx.ConnectError, PlatformError):  # only Vault's CA may fit
+    # The question itself needs a CA. Try the one in OpenBao's variables, and then the one in Vault's.
+    with suppress(httpx.ConnectError, PlatformError):
         return ask_product(_OPENBAO_PREFIXES)
     return ask_product(_VAULT_PREFIXES)
 
@@ -117,25 +115,27 @@ def _ask_for_cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tu
         raise ConnectionError("it is sealed")
     token_source, token = _find_token(prefixes)
     leader = get("sys/leader")
-    cluster_members = [asked]
+    cluster_members = [asked]  # without high availability, it is the only server
     if leader.get("ha_enabled"):
         status = get(HA_STATUS_PATH, token)
         leader = leader if leader.get("leader_address") else _leader_from_ha_status(status)
         if not leader["leader_address"].startswith(f"{url.scheme}:"):
             raise PlatformError(f"its servers do not use {url.scheme}; name one of them: {leader['leader_address']}")
         raft = get(RAFT_PATH, token) if seal.get("storage_type") == "raft" else {}
-        cluster_members = _merge_member_lists(leader, raft, status)
-        is_here = program_answers_locally(_PROCESS_PATTERN, asked) or _is_local_proxy(
-            client, url, cluster_members, seal, tls_name or asked.host
+        announced = _merge_member_lists(leader, raft, status)
+        runs_here = program_answers_locally(_PROCESS_PATTERN, asked) or _has_member_on_this_machine(
+            client, url, announced, seal, tls_name or asked.host
         )
-        # A single server may announce an address that we cannot reach, such as its loopback. It is the one we asked.
-        is_alone = len(cluster_members) == 1 and not reachable_host(cluster_members[0].host, asked.host, is_here)
-        cluster_members = (
-            [asked._replace(name=cluster_members[0].name)]
-            if is_alone
-            else with_reachable_hosts(cluster_members, asked, is_here)
-        )
+        cluster_members = _as_reached_from_here(announced, asked, runs_here)
     service = _clients_addresses(client, url, cluster_members, has_tls_name=bool(tls_name))
+    entry = _entry(url, prefixes, cluster_members, service, token_source)
+    return Cluster(seal.get("cluster_name", ""), {"vault": entry})
+
+
+def _entry(
+    url: Url, prefixes: tuple[str, ...], cluster_members: list[Member], service: list[str], token_source: str
+) -> dict[str, Any]:
+    """Return Vault's section of a platform file. `service` has the addresses to which clients connect."""
     entry: dict[str, Any] = {
         **server_list_for_file(cluster_members),
         "service": service,
@@ -143,29 +143,39 @@ def _ask_for_cluster(client: httpx.Client, url: Url, asked: Member, prefixes: tu
     }
     if url.scheme == "https":
         entry[TLS_KEY] = True
-        if tls_name:
+        if tls_name := _variable_value(prefixes, "TLS_SERVER_NAME"):
             entry["host"] = tls_name
         if ca_file := _variable_value(prefixes, "CACERT"):
             entry["account"][CA_CERT_KEY] = f"file:{Path(ca_file).absolute()}"
-    return Cluster(seal.get("cluster_name", ""), {"vault": entry})
+    return entry
 
 
-def _is_local_proxy(
+def _as_reached_from_here(announced: list[Member], asked: Member, runs_here: bool) -> list[Member]:
+    """Translate the addresses that the members announce into ones that this machine can use.
+
+    A loopback address means the servers' own machine, which is ours only if the cluster `runs_here`.
+    """
+    # A single server may announce an address that we cannot reach. It must be the one that we asked.
+    if len(announced) == 1 and not reachable_host(announced[0].host, asked.host, runs_here):
+        return [asked._replace(name=announced[0].name)]
+    return with_reachable_hosts(announced, asked, runs_here)
+
+
+def _has_member_on_this_machine(
     client: httpx.Client, url: Url, cluster_members: list[Member], seal: dict[str, Any], tls_name: str
 ) -> bool:
-    """Return whether a member that runs on this machine belongs to the cluster that was asked. It gets no token."""
-    for member in (
-        member
-        for member in cluster_members
-        if seal.get("cluster_id") and program_answers_locally(_PROCESS_PATTERN, member)
-    ):
+    """Return whether the cluster runs here, although we reached it through a proxy. No token is sent.
+
+    Another Vault may listen at a member's address on this machine, so the cluster's id must be the one in `seal`.
+    """
+    for member in cluster_members:
+        if not (seal.get("cluster_id") and program_answers_locally(_PROCESS_PATTERN, member)):
+            continue
         status_url = f"{url.scheme}://{authority(member.host, member.port)}/v1/sys/seal-status"
         for name_to_try in dict.fromkeys([tls_name, member.host]):
             with suppress(httpx.HTTPError, LookupError, ValueError):
-                if (
-                    client.get(status_url, extensions={"sni_hostname": name_to_try}).json()["cluster_id"]
-                    == seal["cluster_id"]
-                ):
+                members_seal = client.get(status_url, extensions={"sni_hostname": name_to_try}).json()
+                if members_seal["cluster_id"] == seal["cluster_id"]:
                     return True
     return False
 
@@ -219,14 +229,22 @@ def _clients_addresses(client: httpx.Client, url: Url, cluster_members: list[Mem
     if is_a_members_own_address(host, port, cluster_members):
         return member_addresses
     must_try_the_name = url.scheme == "https" and not has_tls_name
-    for server in member_addresses if must_try_the_name else ():
+    if must_try_the_name and _certificate_lacks_name(client, member_addresses, host):
+        return member_addresses
+    return [authority(*each) for each in url.hosts]
+
+
+def _certificate_lacks_name(client: httpx.Client, member_addresses: list[str], name: str) -> bool:
+    """Return whether the first server that answers has a certificate without this name; false if none answers."""
+    for server in member_addresses:
         try:
-            client.get(f"https://{server}/v1/sys/seal-status", extensions={"sni_hostname": host})
-            break
+            client.get(f"https://{server}/v1/sys/seal-status", extensions={"sni_hostname": name})
         except httpx.HTTPError as error:
             if "mismatch" in str(error):
-                return member_addresses
-    return [authority(*each) for each in url.hosts]
+                return True
+        else:
+            return False
+    return False
 
 
 def _find_token(prefixes: tuple[str, ...]) -> tuple[str, str]:

@@ -1,7 +1,7 @@
 """Corrects the types of the user's values for the Helm chart, with the help of the chart's JSON schema.
 
 Helm guesses each type from the text alone, so `no` becomes a boolean and `010` becomes eight. `as_written` is the same
-tree of values, in which each scalar is still the user's text. `schemas.below` returns the schema of a key or an item.
+tree of values, in which each scalar is still the user's text. `subschema` returns the schema of a key or an item.
 """
 
 from __future__ import annotations

@@ -147,8 +147,7 @@ def kill_in_turn(
 ) -> Iterator[str]:
     """Kill each of these in turn, and start again until `finished`; yield a line per kill.
 
-    After each kill, wait until the victim's component is redundant again, and also `component_under_test`, the
-    component under test.
+    After each kill, wait until both the victim's component and `component_under_test` are redundant again.
     """
     for number, victim in enumerate(itertools.cycle(victims)):
         if finished() and number >= len(victims):

@@ -1,10 +1,10 @@
-"""The requests (verbs) that the node driver serves, and the check of which nodes may be victims.
+"""Handles the requests to the node driver: a process on a kind cluster's host that breaks whole nodes.
 
-The node driver is a process on a kind cluster's host. The run, which is in a pod, asks it over HTTPS to break whole
-nodes or to upgrade the Helm release.
+A chaos run is in a pod, from where it cannot reach the nodes' containers. So it asks the driver over HTTPS to break a
+node, or to upgrade the Helm release of the platform under test. `__main__` serves these two classes:
 
-The suite is BlinkChaos itself. `Verbs` is the base class of the agents, the pods that inject all other faults. It
-writes each fault to a journal, so that it can be undone.
+- `Admission` decides whether a node may be broken.
+- `HostVerbs` has a handler for each kind of request (a *verb*), which takes and returns JSON (a `Body`).
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ from chaosblink.injection.agent.verbs import Body, Verbs, victims_of
 
 
 class Admission:
-    """The nodes that may be victims: those of the named cluster, but never the suite's own."""
+    """Decides which nodes may be victims: the cluster's running nodes, except those reserved for the run itself."""
 
     def __init__(self, nodes: Nodes, suite_nodes: frozenset[str]) -> None:
-        """`suite_nodes` are the names of the nodes on which the suite runs."""
+        """`nodes.engine` is the Docker or Podman of the cluster. `suite_nodes` are the names of the reserved nodes."""
         self._nodes = nodes
         self._suite_nodes = suite_nodes
 
     def machine(self, asked: dict[str, Any]) -> NodeRecord:
-        """Return the node called `name` (with `uid`, if given), or the one with a `role`; FaultError otherwise."""
+        """Return the one node that a request asks for (see `_matches`); FaultError if it may not be a victim."""
         matching = [node for node in self._nodes.engine.nodes() if _matches(node, asked)]
         if len(matching) != 1:
             wanted = asked.get("name") or asked.get("role")
@@ -46,22 +46,42 @@ class Admission:
 
 
 def _matches(node: NodeContainer, asked: dict[str, Any]) -> bool:
+    """Return whether a request asks for this node. It has one of two forms.
+
+    1. `{"role": "control-plane"}`. No other role can be asked for.
+    2. `{"name": ...}`, optionally with a `uid`, which must be the id of the node's container.
+    """
     if "name" not in asked:
-        return asked.get("role") == node.role == CONTROL_PLANE
-    return bool(node.name == asked["name"] and asked.get("uid", node.id) == node.id)
+        return asked.get("role") == CONTROL_PLANE and node.role == CONTROL_PLANE
+    has_wanted_id = "uid" not in asked or asked["uid"] == node.id
+    return bool(node.name == asked["name"] and has_wanted_id)
 
 
 class HostVerbs(Verbs):
-    """The driver's verbs: an agent's verbs for whole nodes, and upgrades of the release."""
+    """The driver's handlers of requests.
+
+    The base class keeps them by name in `handlers`, and already has those that inject a fault, undo it, and list its
+    residue. It writes each fault to a journal on disk, so that it can be undone after a crash. This class allows only
+    one broken node at a time, and adds the upgrade, which is a fault whose victim is the Helm release.
+    """
 
     def __init__(self, nodes: Nodes, *others: Any) -> None:
+        """`others` are for the base class: the function that admits a victim, and one that arms the automatic undo."""
         super().__init__(nodes, *others)
         self._nodes = nodes
         self.handlers["release"] = self.release
-        self.handlers[UPGRADE] = lambda body: self._carry_out(UPGRADE, body, victims_of(body))
+        self.handlers[UPGRADE] = self._upgrade
+
+    def _upgrade(self, body: Body) -> Body:
+        """Journal an upgrade and carry it out. Its victim is no node, so it skips the checks of `inject`."""
+        return self._carry_out(UPGRADE, body, victims_of(body))
 
     def release(self, _: Body) -> Body:
-        """Return the release as a victim, with its revision in place of a pid."""
+        """Return the Helm release as the victim for an upgrade.
+
+        A victim's fields describe a process. Here `pid` holds the deployed revision, to which the undo rolls back, and
+        `started` and `processes` are only fillers.
+        """
         return {
             "instance": chart_names.RELEASE,
             "pid": release_on(self._nodes).revision(),
@@ -72,9 +92,9 @@ class HostVerbs(Verbs):
     def inject(self, fault: str, body: Body) -> Body:
         """Inject a fault unless another node is already a victim, because no experiment hits more than one."""
         with self._lock:
-            active = [journal.load(entry_file) for entry_file in journal.open_faults(self._nodes)]
-            victims = [victim for entry in active for victim in entry.victims] + victims_of(body)
-            named = {victim.instance for victim in victims}
+            open_faults = [journal.load(entry_file) for entry_file in journal.open_faults(self._nodes)]
+            already_broken = {victim.instance for fault_entry in open_faults for victim in fault_entry.victims}
+            named = already_broken | {victim.instance for victim in victims_of(body)}  # `instance` is the node's name
             if len(named) != 1:
                 raise FaultError(
                     f"only one node may be broken at a time, but this would break: {', '.join(sorted(named))}"
@@ -82,7 +102,7 @@ class HostVerbs(Verbs):
             return super().inject(fault, body)
 
     def residue(self, body: Body) -> list[str]:
-        """Return the remains of a fault; for an upgrade, compare the release's values."""
+        """Return a line for each trace that a fault has left, such as a release that still has the upgrade's values."""
         if body["fault"] != UPGRADE:
             return super().residue(body)
         return UpgradeRelease(self._nodes, **body["arguments"]).residue(victims_of(body))
