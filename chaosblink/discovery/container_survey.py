@@ -17,9 +17,7 @@ from typing import NamedTuple
 from chaosblink import components
 from chaosblink.components.installers import PROXY_OR_EXPORTER, image_name
 from chaosblink.components.signs import Door, Signs, Told
-from chaosblink.discovery.inside_container import (
-    InsideContainer,
-)
+from chaosblink.discovery.inside_container import InsideContainer
 from chaosblink.discovery.recognition import server_kind, signs_by_kind
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.place_keys import CONTAINERS
@@ -58,7 +56,7 @@ class RunningContainer:
         self._shell = shell
         self._engine_host = place or {}
         self._address_by_port: dict[int, tuple[str, int] | None] = {}
-        """The results of `reachable_address` so far."""
+        """The results of `reached_at` so far."""
         self.name: str = inspected["Name"].lstrip("/")
         self.image: str = inspected["Config"]["Image"]
         self.command = " ".join([inspected["Path"], *(inspected.get("Args") or ())])
@@ -69,6 +67,7 @@ class RunningContainer:
             int(port.partition("/")[0]) for port in {*exposed, *published} if port.endswith("/tcp")
         )
         self.inside = InsideContainer(self.name, inspected, shell, program=self._engine_host.get("engine", ""))
+        """The view from within: its processes' `commands`, one a line, its `listening_ports`, and its files."""
 
     @property
     def _looks_like_proxy_or_exporter(self) -> bool:
@@ -100,22 +99,30 @@ class RunningContainer:
         A port is only asked in the protocol of a program that the container runs.
         """
         suspected_kinds = self._suspected_kinds()
-        answered: dict[str, ContainerServer] = {}
-        for kind in suspected_kinds:
-            if kind in answered:  # a report may name another kind than the one that we asked for
+        answered = self._answering_servers(suspected_kinds)
+        plausible_kinds = [kind for kind in suspected_kinds if self._may_be_silent_server(kind)]
+        if answered:
+            return answered
+        return [self._silent_server(plausible_kinds[0])] if plausible_kinds else []
+
+    def _answering_servers(self, kinds: list[str]) -> list[ContainerServer]:
+        """Ask for each of these kinds, port by port, until a server of that kind answers."""
+        by_kind: dict[str, ContainerServer] = {}
+        for kind in kinds:
+            if kind in by_kind:  # it has answered a question for another kind
                 continue
             for port in self._ports_to_ask(kind):
                 report = self.ask(port, kind, passwords_of=self)
-                taken_ports = {server.port for server in answered.values()}
-                is_through_pooler = report and report.own_port not in (0, port)  # 0: it does not name its port
-                if report and not is_through_pooler and port not in taken_ports:
-                    answered.setdefault(report.kind, ContainerServer(self, port, report))
-                if kind in answered:
+                if not report:
+                    continue
+                # A server that names another port as its own was reached through a pooler. 0 means that it names none.
+                is_through_pooler = report.own_port not in (0, port)
+                is_port_taken = any(server.port == port for server in by_kind.values())
+                if not is_through_pooler and not is_port_taken:
+                    by_kind.setdefault(report.kind, ContainerServer(self, port, report))
+                if kind in by_kind:
                     break
-        plausible_kinds = [kind for kind in suspected_kinds if self._may_be_silent_server(kind)]
-        if answered:
-            return list(answered.values())
-        return [self._silent_server(plausible_kinds[0])] if plausible_kinds else []
+        return list(by_kind.values())
 
     def ask(self, port: int, kind: str, passwords_of: RunningContainer) -> Told | None:
         """Ask one of its ports for a report. The passwords are from this container, or from a server behind it."""
@@ -170,11 +177,9 @@ class RunningContainer:
     def _runs_program_of(self, signs: Signs) -> bool:
         """Return whether a product's program is a command's first word, or the second after an interpreter."""
         for command in self.inside.commands.splitlines():
-            if (
-                signs.commands
-                and not _NO_SERVER_COMMAND.search(command)
-                and (match := re.search(signs.commands, command))
-            ):
+            if not signs.commands or _NO_SERVER_COMMAND.search(command):
+                continue
+            if match := re.search(signs.commands, command):  # `signs.commands` is a pattern for the product's programs
                 words_before = command[: match.start() + 1].count(" ")
                 if words_before <= 1:
                     return True

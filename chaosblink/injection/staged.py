@@ -3,6 +3,9 @@
 The stages are `detected`, `promoting` and so on; `elapsed` is simply a time after the first fault. The candidate is the
 server that is being promoted. An elector is a server of another component that decides about the failover, as a
 Sentinel does. Every fault is undone after `ttl` seconds at the latest.
+
+The entry point is `inject_staged`. The default plan freezes the leader, and thaws it as soon as the candidate is being
+promoted. A `StageSighting` says on which server a stage was seen, when (`at`), and by which evidence (`line`).
 """
 
 from __future__ import annotations
@@ -54,11 +57,7 @@ class StagedPlan:
         server_class = components.SERVER_CLASSES.get(name)
         if server_class is None or not server_class.leading or role != server_class.leading:
             return f"{self.victim} is not a leader: name one, as in postgresql/primary"
-        named_faults = {self.fault} if self.then == REVERT else {self.fault, self.then}
-        # Listing all faults imports them, so that is done only for the error message.
-        stageable = (
-            named_faults if all(map(_can_be_staged, named_faults)) else [*filter(_can_be_staged, faults.names())]
-        )
+        stageable = self._stageable_faults()
         choices = {
             "fault": [*stageable],
             "stage": [*(server_class.stages or [STAGE_PROMOTING]), STAGE_ELAPSED],
@@ -76,6 +75,16 @@ class StagedPlan:
             return f"there is no candidate yet at the stage {self.stage}: choose a later stage"
         return ""
 
+    def _stageable_faults(self) -> list[str]:
+        """Return the plan's own faults if they can be staged, and otherwise all that can, for the error message.
+
+        Listing all faults imports them, which a valid plan should not pay for.
+        """
+        named_faults = {self.fault} if self.then == REVERT else {self.fault, self.then}
+        if all(map(_can_be_staged, named_faults)):
+            return list(named_faults)
+        return list(filter(_can_be_staged, faults.names()))
+
     def refused_by(self, target: Target) -> str:
         """Return why this cannot work on a platform; empty if it can."""
         # Without the servers' logs, only a change of role and the passing of time can be seen.
@@ -84,6 +93,7 @@ class StagedPlan:
 
 
 def _can_be_staged(fault: str) -> bool:
+    """Return whether a fault declares arguments for its use at a stage, even if these are empty."""
     return traits.of_fault(fault).staged is not None
 
 

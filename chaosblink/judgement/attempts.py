@@ -6,6 +6,10 @@ attempt's finding for each promise (release gate), and its `outline` is the roun
 - An attempt has a *blind spot* for a promise if our own clients were late, or their recording is incomplete, so that a
   breach could have gone unseen. round.json marks an incomplete recording with `own_trouble`.
 - It is *untimed* if a time missed its bound while our machine was slow. round.json marks its repeat with `retimes`.
+
+For example, round 2 of 3 takes 9 s against a bound of 8 s on a slow machine, and so is repeated as round 4. If round 4
+passes or fails, it counts in place of round 2. A run calls `rounds_to_repeat` after an experiment's rounds, and each
+verdict is made from `findings_that_count`.
 """
 
 from __future__ import annotations

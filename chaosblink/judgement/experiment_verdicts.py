@@ -3,6 +3,10 @@
 A promise is a release gate: a checker function with a bound. An experiment injects the same fault in several rounds,
 and the checker returns a `Finding` for each. Every round must keep the promise, and missing data never counts as kept.
 `attempts` decides which rounds count if some were repeated.
+
+`judge_rounds` calls the checkers, and `judge_experiment` combines their findings. A `JudgedRound` has one round's
+findings, and its `outline`: the round without its bulky recordings. `promise.on(target)` is the promise with the bound
+for the place where the platform ran, such as a cluster.
 """
 
 from __future__ import annotations
@@ -34,6 +38,7 @@ from chaosblink.recording.verdicts import (
     Judgement,
     Measured,
     PromiseTerms,
+    StoredFact,
     Verdict,
 )
 
@@ -123,12 +128,10 @@ def _combine_findings(
     # A pass quotes only its worst round. Any other verdict quotes every round that led to it.
     quoted = [worst] if worst and judgement == "pass" else deciding
     why = "; ".join(f"round {each.round.number}: {each.finding.why}" for each in quoted)
+    # Either the whole experiment was left out, or the promise does not apply to its rounds.
     why_not_run = experiment.not_run or (worst.finding.why if worst and judgement == "not run" else "")
-    facts = (
-        []
-        if why_not_run
-        else [fact.stored(each.round.number) for each in quoted for fact in each.finding.facts_or_note]
-    )
+    # The facts say the same as `why`, but as fields for the report.
+    facts = [] if why_not_run else _stored_facts(quoted)
 
     configured = _configured_bound_ms(rounds, promise)
     component_under_fault = next((each.component for each in rounds if each.component), "unknown")
@@ -153,8 +156,17 @@ def _combine_findings(
     )
 
 
+def _stored_facts(quoted: list[_RoundFinding]) -> list[StoredFact]:
+    """Return the facts of these findings, each with the number of its round."""
+    return [fact.stored(each.round.number) for each in quoted for fact in each.finding.facts_or_note]
+
+
 def _worst_rounds(counted: list[_RoundFinding], promise: Promise) -> tuple[Judgement, list[_RoundFinding]]:
-    """Return the worst verdict of any round, and the rounds that got it."""
+    """Return the worst verdict of any round, and the rounds that got it.
+
+    A promise may be about one set (shard) of a store. A round that hit another set keeps it trivially, so such passes
+    are left out. If no pass remains, the promise is not run.
+    """
     judgement: Judgement = min((each.finding.verdict for each in counted), key=WORST_FIRST.index, default="unknown")
     deciding = [each for each in counted if each.finding.verdict == judgement]
     if judgement != "pass":

@@ -108,11 +108,10 @@ def _validate_file(content: Any, file: Path) -> list[dict[str, Any]]:
     """Return a file's entries with their inherited keys; PromiseError for the first one that is invalid."""
     if not isinstance(content, dict) or not isinstance(content.get("promises"), list):
         raise PromiseError(f"{file}: it has no list `promises`")
-    is_copy_in_a_run = file.name == PROMISES
+    is_copy_in_a_run = file.name == PROMISES  # each run keeps a copy of its promises in its folder
     valid: dict[str, dict[str, Any]] = {}
-    models = {
-        _name_of(entry): _without_placeholders(entry) for entry in builtin_entries()
-    }  # the entries that `like` may name
+    # The entries that `like` may name: the built-in ones, and then each of the file's own as it is read.
+    models = {_name_of(entry): _without_placeholders(entry) for entry in builtin_entries()}
     for number, entry in enumerate(content["promises"], 1):
         name = f"promise {number}"
         if isinstance(entry, dict):  # the schema rejects anything else
@@ -162,7 +161,10 @@ def _without_placeholders(entry: dict[str, Any]) -> dict[str, Any]:
 
 
 def _is_off(entry: dict[str, Any]) -> bool:
-    """Return whether an entry applies to nothing. Earlier files list the engine's promises too, as `anywhere`."""
+    """Return whether an entry applies to no experiment, and so is skipped.
+
+    The key `anywhere` is obsolete: files of earlier releases marked their copies of the built-in entries with it.
+    """
     only_anywhere = "anywhere" in entry and not {"applies_to", "experiments"} & entry.keys()
     return only_anywhere or entry.get("applies_to") == experiment_selection.NONE
 

@@ -5,13 +5,14 @@ a folder that keeps the baseline between CI jobs: each run that passes replaces 
 first run, to find a slow drift.
 
 `own` is always the new run's `Snapshot`: its figures without its recordings. A comparison that fails the run is stored
-in the run's circumstances.json under NOT_WORSE_ID, where the exit code and the report find it.
+in the run's circumstances.json under NOT_WORSE_ID, where the exit code and the report find it. A run is *signed* once
+a person has recorded a release decision on it with `chaosblink sign`. A snapshot's `wall` is the time of its start.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 from pathlib import Path
@@ -134,7 +135,12 @@ class EarlierRuns:
         trend.write(folder / TREND, trend.latest_up_to(own_entry, entries))
 
     def fail_if_worse(self, folder: Path, own: Snapshot) -> None:
-        """Store a failure if a figure is worse than in the named baseline, or if that cannot be told."""
+        """Compare the run with the named baseline, and store one of three results.
+
+        1. A figure is worse or has drifted: a failure with exit code 1.
+        2. A regression may have been missed: a failure with exit code 2.
+        3. Nothing is worse: no failure. One from an earlier comparison of this run is removed.
+        """
         if not self.baseline:
             return
         compared = compare(self.baseline, with_baseline_outage_rule(self.baseline, own, folder))
@@ -161,19 +167,12 @@ class EarlierRuns:
 
     def _describe_doubt(self, folder: Path, compared: Comparison) -> str:
         """Say why a regression may have been missed, and what to do; empty if it would have shown."""
-        known = decide(folder).known
+        known = decide(folder).known  # the promises that the user lets fail with `--known`
         if self.gate:
-            compared = signoff_gate.compare_strictly(compared.old, compared.new, known, timed=True)
-        # `--known` lets these promises fail, so it is no loss if the machine was too slow to time them.
-        untimed = {key for key, figure in compared.new.figures.items() if key in known and figure.verdict == NOT_TIMED}
-        compared = replace(compared, changes=[each for each in compared.changes if each.key not in untimed])
-        if self.gate:
-            if not compared.obstacle:
-                return ""
-            baseline = comparison_answer.baseline_name(compared)
-            return f"this run cannot be compared with {baseline} ({compared.obstacle}). {_HOW_TO_ACCEPT}"
+            strict = signoff_gate.compare_strictly(compared.old, compared.new, known, timed=True)
+            return _doubt_of_gate(_without_known_untimed(strict, known))
         doubt = comparison_answer.cannot_tell_answer(
-            compared, partial=user_chose_experiments(folder), few_rounds=self.few_rounds
+            _without_known_untimed(compared, known), partial=user_chose_experiments(folder), few_rounds=self.few_rounds
         )
         return f"{doubt.reason} {doubt.step}" if doubt else ""
 
@@ -187,6 +186,20 @@ class EarlierRuns:
         worst = comparison_view.change_rows(drifted)[0]
         since = comparison_answer.baseline_name(drifted)
         return f"Many small rises have added up since {since}. {worst.fault}. “{worst.sentence}”: {worst.figures}."
+
+
+def _without_known_untimed(compared: Comparison, known: Collection[str]) -> Comparison:
+    """Leave out the `known` promises that the machine was too slow to time. They may fail anyway."""
+    untimed = {key for key, figure in compared.new.figures.items() if key in known and figure.verdict == NOT_TIMED}
+    return replace(compared, changes=[each for each in compared.changes if each.key not in untimed])
+
+
+def _doubt_of_gate(compared: Comparison) -> str:
+    """Say which figure cannot be compared, and how to accept that; empty if all can."""
+    if not compared.obstacle:
+        return ""
+    baseline = comparison_answer.baseline_name(compared)
+    return f"this run cannot be compared with {baseline} ({compared.obstacle}). {_HOW_TO_ACCEPT}"
 
 
 def check_not_own_baseline(baseline: Path | None, run: Path) -> None:

@@ -1,9 +1,11 @@
 """Measures the figures on which a user's test can assert, for `run --result` and the pytest fixture.
 
 They are those of the report, but a figure that cannot be trusted gets no value: it is `not measured`, or `not timed`
-because the machine was too slow. The verdicts tell us that. Each is the result of a promise (an assertion about the
-experiment), and names the checker that tested it. A round is one injection of the fault, and a store is one replicated
-database.
+because the machine was too slow. A round is one injection of the fault, and a store is one replicated database.
+
+The run's verdicts tell us what to trust. Each is the result of a promise (an assertion about the experiment), and names
+the checker that tested it, such as `logins`. UNKNOWN means that evidence is missing. So `_reasons_for(UNKNOWN,
+"logins")` lists why the logins could not be judged, and is empty if they could.
 """
 
 from __future__ import annotations
@@ -56,7 +58,7 @@ class RunFigures:
 
     def stages(self) -> dict[str, float]:
         """Return the seconds of that outage by stage, in order."""
-        sentence, stages = explain_outage(self._trusted_downtime())
+        sentence, stages = explain_outage(self._trusted_downtime())  # both are empty for a user's maintenance
         if not stages and (sentence or self.outage_s()):  # without any outage, an empty result is right
             raise NoValue(NOT_MEASURED, sentence or "a maintenance is not divided into stages")
         seconds: dict[str, float] = defaultdict(float)
@@ -110,6 +112,7 @@ class RunFigures:
             first = replace(first, settings=first.settings | {"led": component_of_store(stores[0])})
         before = leadership_of(first).leader_at(first.fault_at)
         failover = find_failover(first, returns=True)
+        # That we saw no new leader does not prove that the old one stayed. A kept promise does.
         if before and not failover.new_leader and self._reasons_for(PASS, "leader_stays"):
             return {"before": before.server, "after": before.server}
         if not before or not failover.new_leader:
@@ -134,7 +137,7 @@ class RunFigures:
 
     @cached_property
     def downtimes(self) -> list[Downtime[RoundFigures]]:
-        """The times without writes, for all experiments."""
+        """The times without writes, one for each promise of each experiment. Each has its `rounds` and the `worst`."""
         verdicts = by_experiment(self._verdicts)
         downtimes = []
         for name in dict.fromkeys(experiment.name for experiment in self._run.experiments):
@@ -150,19 +153,21 @@ class RunFigures:
     def _trusted_downtime(self) -> Downtime[RoundFigures]:
         """Return the longest time without writes, unless it was not measured or its promise is not timed."""
         late = [each for each in self.downtimes if not each.in_time]
-        # A promise that broke on time proves a long outage, even if the machine was too slow to time another.
         failed_checkers = {each.checker for each in late if each.verdict == FAIL}
         untimed_checkers = [each.checker for each in late if each.verdict == NOT_TIMED]
         unknown_checkers = [each.checker for each in self.downtimes if each.verdict == UNKNOWN]
         worst = self.longest_downtime.worst
+        # 1. The machine was too slow. But a promise that failed proves a long outage, even if another was not timed.
         if not failed_checkers and (reasons := self._reasons_for(NOT_TIMED, *untimed_checkers)):
             raise NoValue(NOT_TIMED, reasons[0])
+        # 2. The recording does not show the whole outage. The checker `recording` tests that it is complete.
         if not all(one.complete for each in self.downtimes for one in each.rounds):
             raise NoValue(NOT_MEASURED, "writes were not back at the end of the round")
         if reasons := self._reasons_for(UNKNOWN, "recording", *unknown_checkers):
             raise NoValue(NOT_MEASURED, reasons[0])
         if worst is None:
             raise NoValue(NOT_MEASURED, "no client wrote after the fault")
+        # 3. The user has told us to ignore every late time that we found.
         if failed_checkers and failed_checkers <= set(self.ignored_promises.values()):
             raise NoValue(NOT_TIMED, "--slow-machine ignores late times")
         return self.longest_downtime

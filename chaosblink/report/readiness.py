@@ -4,6 +4,8 @@ That command injects no fault. It applies rules to the servers' live settings. A
 got no answer (UNKNOWN), was not allowed to ask (NOT_CHECKED), or was turned OFF by the user. From the results comes a
 forecast for each store (a replicated database): whether a failover would work, and which successor would take over.
 The cluster is READY if every rule holds and every forecast is good.
+
+A `ConformanceReport` has three outputs: `text` for the terminal, `stored` for JSON, and `suite` for JUnit.
 """
 
 from __future__ import annotations
@@ -176,7 +178,10 @@ class ConformanceReport:
         return [each for each in self.results if each.status == status]
 
     def _reasons_against_pass(self) -> dict[str, str]:
-        """Return why there is no pass although no rule objects, by store."""
+        """Return, by store, why we cannot call it ready although each of its rules holds or is turned off.
+
+        The reason is a forecast that is not good. It is waived if its only cause is that the user has turned rules off.
+        """
         if not self.error and all(each.status == OFF for each in self.results):
             return {"cluster": "No rule was applied."}
         stores_with_objection = {each.store for each in self.results if each.status not in (PASS, OFF)}

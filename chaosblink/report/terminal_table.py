@@ -65,7 +65,11 @@ def _one_row_grid(texts: list[Text], widths: list[int]) -> Table:
 
 
 def _cell_text(cell: Cell) -> Text:
-    """Return `4.2 / 6 s` or `16.2 > 6 s`, in its verdict's colour unless all is well."""
+    """Return `4.2 / 6 s` or `16.2 > 6 s`, in its verdict's colour unless all is well.
+
+    `figure`, `measured` and `limit` are words. `figures` has the numbers in ms: the `promised` limit, the `worst`
+    outage, and the `judged` time that was compared with the limit.
+    """
     figure = cell.figure or cell.measured
     if not cell.is_measured:
         figure = "?" if cell.verdict in (UNKNOWN, FAIL) else NO_FIGURE

@@ -116,8 +116,9 @@ def rates_like_baseline(baseline: Mapping[str, str], ours: Rates) -> Rates:
     load = min(number_in(_LOCUST_FIGURE, f"arriving with {_NUMBER} requests a second", 0), MAX_LOAD)
     if not load:
         return rates
-    if ours.people:
+    if ours.people:  # this run has arriving people too, so only their rate changes
         return replace(rates, people=load)
+    # Otherwise, apply the baseline's rate as `--load` would.
     can_take_a_load = ours.load_sharing_paths and "requests" not in ours.given
     return rates.with_load(load) if can_take_a_load else rates
 

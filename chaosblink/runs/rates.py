@@ -3,6 +3,9 @@
 A path is one kind of probing client, with a usual interval between its operations: `login`, `STORE/fresh`, which opens
 a new connection for each write, or an HTTP request to the user's application. Beside the paths, Locust sends logins:
 either from a few `users` who wait for each answer, or from `people` who arrive at a fixed rate.
+
+By default we choose the rates, and a `pace` of 2 turns an interval of 50 ms into 100 ms. With `--load 300` and two
+paths to the user's application, Locust and each of those paths send 100 requests a second.
 """
 
 from __future__ import annotations
@@ -126,7 +129,12 @@ class Rates:
         ]
 
     def _factor(self, path: PathSpec) -> float:
-        """Return the factor on a path's usual interval. One that checks a password is slowed as much as the logins."""
+        """Return the factor on a path's usual interval.
+
+        1. A path that checks a password is slowed as much as the logins, if those are slowed beyond the pace.
+        2. Any other path that has its own rate in `paths` gets that.
+        3. All others follow the pace.
+        """
         # A patient path, whose writes wait for their answer without a deadline, is slowed to a half at most.
         paced_factor = min(self.pace, HALF_PACE) if path.patient else interval_factor(path.interval_ms, self.pace)
         plugin = plugin_for_path(path.path)

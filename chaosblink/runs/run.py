@@ -171,7 +171,7 @@ class Session:
 
     def _run_with_repeats(self, experiment: Experiment, planned: list[PlannedRound]) -> list[Verdict]:
         """Run the rounds, repeat each up to twice if it needs another attempt, and return the verdicts."""
-        due = planned
+        due = planned  # first the planned rounds, and then each batch of repeats
         repeats_left = verdicts.TIMING_REPEATS if _can_repeat(experiment) else 0
         while True:
             try:
@@ -187,10 +187,10 @@ class Session:
             next_number = due[-1].round + 1
             due = []
             for number, each in enumerate(repeated, next_number):
-                self._progress(f"{experiment.name}: round {each.round} is repeated, because {causes[each.round]}")
-                due.append(
-                    replace(plan.repeat_of(each, number), retimes=causes[each.round] is attempts.RepeatCause.UNTIMED)
-                )
+                cause = causes[each.round]
+                self._progress(f"{experiment.name}: round {each.round} is repeated, because {cause}")
+                replaces_slow_times = cause is attempts.RepeatCause.UNTIMED  # our machine was too slow to time it
+                due.append(replace(plan.repeat_of(each, number), retimes=replaces_slow_times))
 
     def _run_to_the_end(self, experiment: Experiment, due: list[PlannedRound]) -> bool:
         """Run the rounds and return whether all ended. After a false start or damage, go on with new clients."""
@@ -205,7 +205,13 @@ class Session:
         return True
 
     def _go_on_after_error(self, experiment: Experiment, unfinished: list[PlannedRound], error: Exception) -> bool:
-        """Run the unfinished rounds if the error was not the platform's, or record it. Return whether all ended."""
+        """Run the unfinished rounds if the error was not the platform's, or record it. Return whether all ended.
+
+        1. Our recording was damaged: go on with the next round.
+        2. A false start: start that round again, up to twice. If the machine is still too slow, stop the whole run.
+        3. Any other error ends this experiment. If a planned round found the platform unhealthy even before its fault
+           (`FailedBaseline`), no later experiment starts either.
+        """
         if isinstance(error, RecordingDamaged):  # that round has been recorded, and is repeated later
             return not unfinished or self._run_to_the_end(experiment, unfinished)
         if not unfinished:

@@ -5,6 +5,9 @@ regression. It also compares it with its first run, because many small rises add
 
 A `Snapshot` holds a run's figures. A `Figure` is one measurement in each round (repetition) of an experiment; lower is
 better. A verdict in VERDICTS_WITHOUT_FIGURE means that it could not be measured. These rules read no file.
+
+`compare` returns a `Change` for each figure, with a `word` such as WORSE. If the figure varies between rounds, a rank
+test decides: `ranked.shift` is by how much it rose, and `p` is the test's p-value.
 """
 
 from __future__ import annotations
@@ -55,6 +58,7 @@ def _is_accepted_gap(change: Change, known: Collection[str], timed: bool) -> boo
         return True
     if change.new and change.new.verdict in VERDICTS_WITHOUT_FIGURE and change.key in known:
         return True
+    # A run that is not `timed` has too few rounds on purpose, so it need not settle a figure that varies.
     had_rank_test = change.ranked is not None
     return had_rank_test and not timed
 

@@ -5,9 +5,13 @@ fault's `leaves`, the states that it leaves behind. For each state, platforms/ho
 that removes it, and `left_STATE` that prints what remains. The script's `undo_everything` and `left_everything` call
 those.
 
-The wrapper overrides the hooks of `HostedFault`, whose `_run_function` calls a shell function on a victim's host. A
-victim's `place` is stored in the journal of faults, and has everything that the undo needs. `builds_on` names the basic
-faults, such as `kill` or `isolate`, that a server must allow for this one.
+For example, a power-off leaves PARTITION and DEAD: it cuts the server off, and kills it behind that partition. The
+other states are RULES (a firewall drops some packets), FROZEN, STOPPED, and TRACED (strace disturbs the disk).
+
+`HostedFault.inject` arms the timer on each victim's host, and then calls our `_prepare` and `_inject_into`. Its
+`_run_function` calls a shell function there, after our `_shell_code`. A victim's `place` is stored in the journal of
+faults, and has everything that the undo needs. `builds_on` names the basic faults, such as `kill` or `isolate`, that a
+server must allow for this one.
 """
 
 from __future__ import annotations
@@ -60,6 +64,7 @@ class _Wrapper(HostedFault):
 
     fault_class: type[ServerFault]
     _shared_suffix = "everything"
+    """The ending of the shell functions that the base class calls, as in `undo_everything`."""
 
     def __init__(self, target: HostsTarget, *values: Any, **arguments: Any) -> None:
         super().__init__(target)
@@ -88,13 +93,14 @@ class _Wrapper(HostedFault):
         victim = super().victim(instance)
         if not self._leaves & _NETWORK_STATES:
             return victim
-        if self.builds_on == Leftover.PARTITION.value:  # the target also checks that the server may be cut off
+        if self.builds_on == Leftover.PARTITION.value:  # `isolate`: the target also checks that it may be cut off
             network = self._target.network(instance.name)
         else:
             network = self._target.server(instance).network()
         return replace(victim, place=victim.place | {"network": network})
 
     def inject(self, victims: list[Victim]) -> Effect:
+        """Inject the fault, and add its settings to the proof. `t0` is when it took effect."""
         effect = super().inject(victims)
         restarts_at_once = Leftover.DEAD in self._leaves and not self._fault.stays_down
         if restarts_at_once:  # the server may have no supervisor, so the undo starts it
@@ -181,7 +187,10 @@ class _Wrapper(HostedFault):
             raise FaultError(f"{instance.name} is cut off, and {why}")
 
     def _shell_code(self, victim: Victim) -> str:
-        """Return the fault's whole shell text, which the timer gets too."""
+        """Return the fault's whole shell text, which the timer gets too.
+
+        It has the fault's own script, the functions for its network or disk, and last the two that undo and check it.
+        """
         text = super()._shell_code(victim)
         text += f"{shell_assignments(**self._fault.variables(victim))}{self._fault.script}\n"
         if self._leaves & _NETWORK_STATES:
@@ -191,6 +200,7 @@ class _Wrapper(HostedFault):
             text += load_script("partition")
         if Leftover.TRACED in self._leaves:
             text += storage.disk_functions(victim.place["component"])
+
         undo_calls = [f"undo_{state.value}" for state in self._fault.leaves]
         if kills_behind_partition(self._fault):
             # A container stays frozen during a power-off, and `kill_last` in unheard.sh kills it before the undo.

@@ -1,7 +1,10 @@
 """Checks a round that watched the user's maintenance, which may interrupt any store any number of times.
 
 The maintenance is the user's own command, such as an upgrade. It takes the place of the fault, and t0 is its start.
-Stock clients are ordinary client libraries with their own pools and retries.
+Stock clients are ordinary client libraries with their own pools and retries; `recorded.applications` has their writes.
+
+Each function under `@checks` is a checker: it judges the round (`recorded`) against one `bound`. The decorator lists
+what the round must have recorded. An argument `stores` selects databases, by product or with a word such as `all`.
 """
 
 from __future__ import annotations
@@ -122,7 +125,9 @@ def _failure_spans(clients: list[Client], t0: int) -> list[Span]:
 def total_outage(recorded: Round, bound: float) -> Finding:
     """Check that all interruptions add up to at most `bound` ms. Those that overlap count once."""
     clients = timing_clients(recorded)
-    # These differ: a client may be served between its failures, or hang without any. One of the two sums decides.
+    # These differ: a client may be served between its failures, or hang without any. The time without service usually
+    # counts. `ms_to_judge` takes the failing time instead if only that exceeds the bound, if the bound is 0, or if an
+    # older release recorded the round.
     without_service = interruption_spans(clients, recorded.fault_at)
     failing = _failure_spans(clients, recorded.fault_at)
     total = client_outage.ms_to_judge(recorded, bound, total_ms(without_service), total_ms(failing))

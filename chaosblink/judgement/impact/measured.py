@@ -4,7 +4,8 @@ The fault took effect at `t0` (ns). A client is known by its path, such as `post
 user's own applications begin with USER_PATH_PREFIX. Locust makes the background load. A stock client is a client
 library with its default settings, and its operations are in `recorded.applications`.
 
-The report first calls `readable_parts`, and passes its result to `measure_round`.
+`recorded` is the round as it was read from its folder, and `recorded.settings` is its round.json. The report first
+calls `readable_parts`, and passes its result to `measure_round`. That only gathers figures: other modules compute most.
 """
 
 from __future__ import annotations
@@ -23,9 +24,7 @@ from chaosblink.judgement.checkers.leaders import all_two_leader_periods
 from chaosblink.judgement.checkers.logins import LoginCounts, count_logins
 from chaosblink.judgement.checkers.machine import MachineState, machine_state
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.server_copies import (
-    WriteTally,
-)
+from chaosblink.judgement.checkers.server_copies import WriteTally
 from chaosblink.judgement.checkers.two_leader_period import TwoLeaderPeriod
 from chaosblink.judgement.impact.served import (
     LockedOut,
@@ -46,16 +45,18 @@ KindsOfWrites = Callable[[Round], tuple[dict[str, WriteTally], bool]]
 
 @dataclass(frozen=True, slots=True)
 class PathFigures:
-    """One path in one round; `outage` is None without t0, `focus` means the store under fault or the logins."""
+    """The operations of one path in one round, counted by outcome."""
 
     path: str
     focus: bool
+    """Whether the experiment is mainly about this path. By default, these are the store under fault and the logins."""
     interval_ms: float | None
     total: int
     acknowledged: int
     failed: int
     unknown: int
     outage: Outage | None
+    """None if the round has no t0, because no fault was seen to take effect."""
     writes: bool = True
     """Whether it wrote anything."""
 
@@ -80,7 +81,9 @@ class MeasuredRound:
     """Which files cannot be used."""
     paths: list[PathFigures]
     stores: list[StoreFigures]
+    """The acknowledged, lost and wrong writes of each store (a replicated database)."""
     recovery: Recovery | None
+    """The stages of the failover; None without a t0, and for a user's maintenance."""
     logins: LoginCounts | None
     redundant_ms: float | None
     """How long it took until every server was back."""
@@ -99,6 +102,7 @@ class MeasuredRound:
     only_confirmed: bool = False
     """Whether the promises cover only the writes that a replica confirmed."""
     served: ServiceFigures = field(default_factory=ServiceFigures)
+    """How well clients were served apart from their outage, such as whether they stayed slow."""
     overlaps: list[TwoLeaderPeriod] = field(default_factory=list)
     """The times in which two servers led at once."""
     people: Counter[str] = field(default_factory=Counter)
@@ -147,10 +151,12 @@ def measure_round(
     recorded: Round, journal: dict[str, Any], missing: list[str], count_kinds_of_writes: KindsOfWrites
 ) -> MeasuredRound:
     """Return the figures of a round from `readable_parts`. Without a t0, none is about the fault."""
+    # Operations are counted in `shown`, which lacks each client's start-up. All other figures use the whole recording.
     shown = since_first_success(recorded)
     locust = recorded.clients.get(LOCUST_PATH)
     paths = [_path_figures(recorded, path, shown.operations_on(path)) for path in shown.recorded_paths]
     operations = [*shown.operations, *(locust.operations if locust else ())]
+    # `said` is the server's own error message, and `reason` is our word for the error.
     errors = Counter((op.path, op.outcome, op.said or op.reason) for op in operations if op.outcome != "ok")
     redundant_ms = recorded.settings.get("redundant_ms")
     kinds_of_writes, only_confirmed = count_kinds_of_writes(recorded)
@@ -174,6 +180,7 @@ def measure_round(
     )
     if (t0 := recorded.t0) is None:
         return without_fault
+    # `recorded.clients` lacks the libraries that the user's applications do not use.
     libraries = {op.path for op in recorded.applications} & recorded.clients.keys()
     is_maintenance = maintenance.maintenance_data(recorded)  # the user's own command, which has no single failover
     return replace(
@@ -208,10 +215,11 @@ def readable_parts(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:
 
 
 def since_first_success(recorded: Round) -> Round:
-    """Return the round with its operations as they are judged, so that one that was too slow is no success.
+    """Return the round without what each client did before its first success, if that came before the fault.
 
-    What a client did before it had signed in or made its table is left out: it says nothing about the platform.
+    Until then, the client was signing in or making its table, which says nothing about the platform.
     """
+    # `build_clients` groups the operations by path, as the checkers see them: one that was too slow is no success.
     clients = build_clients(recorded.settings.get("paths", {}), recorded.operations, stock=(), requests=())
     shown: list[Operation] = []
     for client in clients.values():

@@ -67,7 +67,10 @@ class ServerReport:
     """Whether it runs on this machine, so that its loopback is ours."""
 
     def as_member(self, announced: str | None, port: int, name: str = "") -> Member:
-        """Return a server that it has named, without a host if this machine cannot reach that."""
+        """Return a server that this one has named, at its address from here; the host is empty if there is none.
+
+        A loopback address means this server's own machine, which we cannot reach if we came through a tunnel.
+        """
         return Member(name, reachable_host(announced, self.asked.host, self.is_here) if announced else "", port)
 
     @property
@@ -84,9 +87,8 @@ def ask_server(login: LibpqLogin, member: Member) -> ServerReport:
         )
         server_end = (report.host or "", report.port)
         client_end = (report.client or "", report.client_port or 0)
-        is_here = own_machine.has_connection(server_end, client_end) or program_answers_locally(
-            "postgres|postmaster", member
-        )
+        has_its_socket_here = own_machine.has_connection(server_end, client_end)
+        is_here = has_its_socket_here or program_answers_locally("postgres|postmaster", member)
         report = replace(report, is_here=is_here)
         with suppress(*libpq.QUERY_REFUSALS):
             report.standbys.extend(
@@ -123,8 +125,8 @@ def members_from_replication(login: LibpqLogin, first: ServerReport, url: Url) -
     ]
     streaming = [standby for report in reports for standby in report.standbys]
     has_primary = not all(report.is_standby for report in reports)
-    # We expect the streaming standbys and the primary. If we have not reached the primary, the standby that streams
-    # from it is missing from `streaming` too.
+    # With the primary, we expect it and the streaming standbys. Without it, we expect one more: only the primary could
+    # have listed the standby that streams directly from it, so `streaming` lacks that one.
     expected = len(streaming) + (1 if has_primary else 2)
     if len(cluster_members) < expected:  # take addresses that timed out for the missing members
         timed_out = [member for member, error in errors.items() if isinstance(error, psycopg.errors.ConnectionTimeout)]
@@ -179,11 +181,13 @@ def _crawl(
                 errors[member] = error
                 continue
             report = future.result()
-            if (
-                report.system_identifier
-                and first.system_identifier
-                and report.system_identifier != first.system_identifier
-            ):
+            if _is_of_another_cluster(report, first):
                 errors[member] = ConnectionError(f"{member} belongs to another cluster")
             elif report.identity not in reports_by_identity or member == report.own_address:
                 reports_by_identity[report.identity] = report
+
+
+def _is_of_another_cluster(report: ServerReport, first: ServerReport) -> bool:
+    """Return whether two servers' system identifiers are both known, and differ."""
+    both_are_known = bool(report.system_identifier and first.system_identifier)
+    return both_are_known and report.system_identifier != first.system_identifier

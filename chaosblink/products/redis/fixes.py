@@ -43,11 +43,16 @@ def unless_failover_pending(servers: Servers, fix: str) -> str:
         return fix
     with suppress(NotChecked, ConnectionError):
         failover = Failover(replace(servers, gaps=[]))  # its read errors must not count against the calling rule
-        if not failover.misdirected_sentinels and all(
-            view.master["flags"] == "master" for view in failover.views.values()
-        ):
+        if _sentinels_trust_the_master(failover):
             return fix
     return f"first let every Sentinel report {servers.leader.name} as a working master, then ask again"
+
+
+def _sentinels_trust_the_master(failover: Failover) -> bool:
+    """Return whether every Sentinel watches the right server, and has no flag on it such as `s_down`."""
+    if failover.misdirected_sentinels:
+        return False
+    return all(view.master["flags"] == "master" for view in failover.views.values())
 
 
 def unless_data_is_wiped(servers: Servers, states: Mapping[str, ServerState], fix: str) -> str:

@@ -2,6 +2,9 @@
 
 A promise is an assertion about the experiment. Its `bound`, if any, is the time around the fault in which writes may be
 lost. Some stores take two kinds of writes: `confirmed` ones wait for a replica (WAIT), and `plain` ones do not.
+
+A `Cell` says what was `measured` in full, as in `3 lost, 1 stored twice`. The table shows the shorter `figure` (`3`),
+unless that is empty. `remarks` stand below the row, and `details` are folded away.
 """
 
 from __future__ import annotations

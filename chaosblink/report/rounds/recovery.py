@@ -3,6 +3,9 @@
 The report's diagnosis divides the outage at these moments. A round (`recorded`) is one injection of a fault, at
 `fault_at` (ns), and victims are the servers that it hit. A store is one replicated database of a component (a product),
 and `recorded.led_component` is the component whose leader the fault may change.
+
+`failover_of` gathers them in a `Failover`. It starts from the round's `Recovery`, which has the time (`ms`) and the
+server (`who`) of each stage: `noticed`, `new leader`, and `proxy follows`, the first success on a new connection.
 """
 
 from __future__ import annotations
@@ -86,7 +89,8 @@ def failover_of(recorded: Round, stages: Recovery | None) -> Failover:
     old_leader = leadership_of(recorded).leader_at(recorded.fault_at)
     new_leader = stages.stage("new leader")
     sees_servers = MANAGED_ENDPOINT not in recorded.proof  # a managed service shows only its endpoint
-    hold_ended_at = recorded.hold_ended_at or recorded.reverted_at
+    # If the fault was held until the clients were served, its end is when we began to undo it.
+    undone_at = recorded.hold_ended_at or recorded.reverted_at
     return Failover(
         fault_count=len(injected),
         planned=traits.planned,
@@ -96,7 +100,7 @@ def failover_of(recorded: Round, stages: Recovery | None) -> Failover:
         leader_ms=new_leader.ms if sees_servers else None,
         late_first_ack_ms=_late_first_ack_ms(recorded, new_leader),
         new_connections_ms=_new_connections_ms(recorded, stages),
-        undone_ms=None if hold_ended_at is None else ms_after(hold_ended_at, recorded.fault_at),
+        undone_ms=None if undone_at is None else ms_after(undone_at, recorded.fault_at),
         slowest_stock_client=_slowest_stock_client(recorded),
         waits=_recorded_waits(recorded),
         fault=str(injected[0].data.get("fault")),
@@ -180,7 +184,7 @@ def _late_first_ack_ms(recorded: Round, leader: Stage) -> float | None:
     led_at = recorded.fault_at + leader.ms * 1e6
     answered = [op for op in recorded.all_writes if op.server == leader.who and op.end > led_at]
     first_ack = min((op.end for op in answered if op.outcome == "ok"), default=0)
-    if first_ack - led_at < brief_ns:
+    if first_ack - led_at < brief_ns:  # it was prompt, or there was none
         return None
     # The leader is the cause if it still refused writes just before, or until then held a write that used no proxy.
     refused = any(op.outcome == "fail" and first_ack - brief_ns <= op.end <= first_ack for op in answered)
