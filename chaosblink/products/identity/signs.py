@@ -1,7 +1,11 @@
 """Lets `chaosblink describe` recognize Keycloak and ZITADEL, and guess their issuer for a first platform file.
 
-That command searches the user's pods or containers, and writes a YAML file that describes them. An `Installer` has the
-labels by which a chart's pods are recognized. `ContainerFacts` are one container's variables, files and probes.
+That command searches the user's pods or containers, and writes the platform file: YAML that describes the servers to
+test. It uses only `SIGNS`, at the end of this module, in two steps:
+
+1. It recognizes a login server (the kind `identity`) by its image, or by the labels that one of `INSTALLERS` gives it.
+2. It calls `IdentitySigns.settings` with what the container's definition shows (`ContainerFacts`), and prints the
+   proposed OIDC issuer for the user to check.
 """
 
 from __future__ import annotations
@@ -16,25 +20,32 @@ TLS_PORT = 8443
 KEYCLOAK = "Keycloak"
 IMPORTS = "/opt/keycloak/data/import"
 """The folder from which Keycloak imports files named REALM-realm.json."""
+
+
+def _keycloak_installer(selector: str, name_label: str) -> Installer:
+    """Describe the charts or operators whose Keycloak pods match `selector`, and have their name in `name_label`."""
+    return Installer(
+        KEYCLOAK,
+        selector=selector,
+        installation_labels=(INSTANCE_LABEL, name_label),
+        server_labels=(COMPONENT_LABEL,),
+        kind="identity",
+        ports=(8080, TLS_PORT),
+        account_comment="the client must allow direct access grants",
+        container_pattern="(?m)^keycloak",
+    )
+
+
+# Of an installer's pods, `installation_labels` tell one installation from another. `server_labels` are added to the
+# selector that we propose. `container_pattern` recognizes a container without labels, as in Docker.
 INSTALLERS = (
-    *(
-        Installer(
-            KEYCLOAK,
-            marks,
-            (INSTANCE_LABEL, label),
-            (COMPONENT_LABEL,),
-            kind="identity",
-            ports=(8080, TLS_PORT),
-            account_comment="the client must allow direct access grants",
-            container_pattern="(?m)^keycloak",
-        )
-        for label, marks in (("app", "app=keycloak"), (NAME_LABEL, f"{NAME_LABEL} in (keycloak,keycloakx)"))
-    ),
+    _keycloak_installer(selector="app=keycloak", name_label="app"),
+    _keycloak_installer(selector=f"{NAME_LABEL} in (keycloak,keycloakx)", name_label=NAME_LABEL),
     Installer(
         "ZITADEL's chart",
-        f"{NAME_LABEL}=zitadel,{COMPONENT_LABEL}=start",
-        (INSTANCE_LABEL, NAME_LABEL),
-        (COMPONENT_LABEL,),
+        selector=f"{NAME_LABEL}=zitadel,{COMPONENT_LABEL}=start",
+        installation_labels=(INSTANCE_LABEL, NAME_LABEL),
+        server_labels=(COMPONENT_LABEL,),
         kind="identity",
         ports=(8080,),
         extra_account_keys=ZITADEL_ACCOUNT_KEYS,
@@ -44,17 +55,25 @@ INSTALLERS = (
 
 
 class IdentitySigns(Signs):
-    """Proposes the issuer and the CA from the definition of a container."""
+    """Proposes the issuer, and tells whether clients need a CA, from the definition of a container."""
 
     def settings(self, facts: ContainerFacts) -> dict[str, ProposedValue]:
-        """Guess the public URL: from a variable, from the probe's Host header, or else the service's own."""
-        host = facts.plain_values.get("url") or facts.probed_host
-        base = (host if "://" in host else f"https://{host}").rstrip("/")
-        prefix = f"/{facts.plain_values.get('path', '').strip('/')}".rstrip("/")  # as in /auth, or empty
-        path = f"{prefix}/realms/{_realm(facts)}" if facts.installer.name == KEYCLOAK else prefix
-        issuer = base.removesuffix(prefix) + path  # the URL may already end in that prefix
-        if not host or not re.fullmatch(ISSUER_PATTERN, issuer):
-            issuer = f"{'https' if self.uses_tls(facts) else 'http'}://{facts.service}{path}"
+        """Guess the issuer, such as `https://login.example.com/auth/realms/shop`. Only Keycloak's has a realm.
+
+        The host comes from a variable, or else from the readiness probe's Host header. If neither gives a valid issuer,
+        we use the address at which clients reach the server (`facts.service`).
+        """
+        variables = facts.plain_values  # by the names in `SIGNS.variables` below
+        relative_path = f"/{variables.get('path', '').strip('/')}".rstrip("/")  # as in /auth, or empty
+        is_keycloak = facts.installer.name == KEYCLOAK
+        issuer_path = f"{relative_path}/realms/{_realm(facts)}" if is_keycloak else relative_path
+
+        host_or_url = variables.get("url") or facts.probed_host
+        public_url = (host_or_url if "://" in host_or_url else f"https://{host_or_url}").rstrip("/")
+        issuer = public_url.removesuffix(relative_path) + issuer_path  # the URL may already end in /auth
+        if not host_or_url or not re.fullmatch(ISSUER_PATTERN, issuer):
+            scheme = "https" if self.uses_tls(facts) else "http"
+            issuer = f"{scheme}://{facts.service}{issuer_path}"
         return {"issuer": ProposedValue(issuer, "a guess: the test user's issuer")}
 
     def uses_tls(self, facts: ContainerFacts) -> bool:
@@ -63,15 +82,18 @@ class IdentitySigns(Signs):
 
 
 def _realm(facts: ContainerFacts) -> str:
-    """Return a realm that Keycloak imports, or else `master`."""
-    names = [file.name for file in facts.files if str(file.parent) == IMPORTS]
-    realms = {fit[1] for name in names if (fit := re.fullmatch(r"(?a)([\w.-]+)-realm\.json", name))}
+    """Return the alphabetically first realm that Keycloak imports besides `master`, or else `master`."""
+    file_names = [file.name for file in facts.files if str(file.parent) == IMPORTS]
+    matches = [re.fullmatch(r"(?a)([\w.-]+)-realm\.json", name) for name in file_names]
+    realms = {match[1] for match in matches if match}
     return min(realms - {"master"}, default="master")
 
 
 SIGNS = IdentitySigns(
-    images="keycloak|zitadel(-stand-in)?",
+    images="keycloak|zitadel(-stand-in)?",  # a pattern; the stand-in is our imitation of ZITADEL
+    # The container's environment variables that may hold its public URL, and the path below which it serves.
     variables={"url": ("KC_HOSTNAME", "KC_HOSTNAME_URL", "ZITADEL_EXTERNALDOMAIN"), "path": ("KC_HTTP_RELATIVE_PATH",)},
+    # Other keys under which a Secret may have the test user's name and password.
     other_keys={"username": ("user",), "password": ("auth",)},
     installers=INSTALLERS,
 )

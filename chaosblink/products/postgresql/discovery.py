@@ -52,7 +52,9 @@ _DEFAULT_PORT = (
     int(CALLERS_ENVIRONMENT["PGPORT"]) if CALLERS_ENVIRONMENT.get("PGPORT", "").isdecimal() else Postgresql.port
 )
 SCHEMES = {**dict.fromkeys(PostgresqlEntry.schemes, _DEFAULT_PORT), "http": 80, "https": 443}
+"""The schemes that `--from` takes, each with its default port. HTTP leads to Patroni's API."""
 _PATRONI_PROGRAM = r"patroni(\.py)?"
+# An entry's `account` has keys for these files. With each come the variables in which the user may have named it.
 _PATRONI_FILES = {
     "patroni_ca.crt": ("PATRONI_CTL_CACERT", "PATRONI_RESTAPI_CAFILE"),
     "patroni_cert": ("PATRONI_CTL_CERTFILE",),
@@ -89,6 +91,7 @@ def _bare_url(scheme: str, hosts: list[tuple[str, int]]) -> Url:
 
 
 def _cluster_from_patroni_url(url: Url) -> Cluster:
+    """Take the members from Patroni's API, and log in to one of them, which tries the account."""
     name, cluster_members, entry_keys = _ask_patroni(url)
     servers = _bare_url("postgresql", [(member.host, member.port) for member in cluster_members])
     login = LibpqLogin(replace(servers, hosts=[]), user="postgres")  # the user has typed none of these hosts
@@ -96,12 +99,12 @@ def _cluster_from_patroni_url(url: Url) -> Cluster:
         raise PlatformError(
             "with sslmode=verify-full, plain HTTP must not name the servers; use https or postgresql://"
         )
-    return login.cluster(
-        _ask_first_server(login, servers).cluster_name or name, cluster_members, _with_etcd_keys(entry_keys)
-    )
+    report = _ask_first_server(login, servers)
+    return login.cluster(report.cluster_name or name, cluster_members, _with_etcd_keys(entry_keys))
 
 
 def _cluster_from_connection_url(url: Url) -> Cluster:
+    """Ask the server behind a `postgresql://` URL about itself, and then find the other members."""
     login = LibpqLogin(url)
     report = _ask_first_server(login, url)
     if from_patroni := _members_from_patroni(login, report):
@@ -135,9 +138,9 @@ def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
     cluster_members = []
     for instance in answering:
         with servers.client(instance) as connection:
-            cluster_members += [
-                Member(instance.name) for _ in connection.execute("SELECT 1 WHERE NOT pg_is_in_recovery()")
-            ]
+            is_primary = bool(list(connection.execute("SELECT 1 WHERE NOT pg_is_in_recovery()")))
+            if is_primary:
+                cluster_members.append(Member(instance.name))
             cluster_members += [Member(name, host or "") for name, host in connection.execute(STREAMING_STANDBYS)]
     return cluster_members
 
@@ -161,7 +164,12 @@ def _ask_first_server(login: LibpqLogin, url: Url) -> ServerReport:
 
 
 def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
-    """Ask Patroni's API for its cluster, with the TLS files and the login that patronictl would use."""
+    """Ask Patroni's API for its cluster, with the TLS files and the login that patronictl would use.
+
+    The login is sent only if the API demands it, and only if we `may_log_in`. The resulting `account` never has a
+    secret, but says where to find it: `file:PATH` or `env:VARIABLE`.
+    """
+    # `first_set_variable` returns the name of the first of these variables that the user has set, or "".
     files = {key: CALLERS_ENVIRONMENT.get(first_set_variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
     login_variables = {
         key: first_set_variable(f"PATRONI_CTL_{key}", f"PATRONI_RESTAPI_{key}") for key in ("USERNAME", "PASSWORD")
@@ -186,6 +194,7 @@ def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
             raise ConnectionError("it needs the right PATRONI_CTL_USERNAME and PATRONI_CTL_PASSWORD")
         listed = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
         asked = Member("", host, port)
+        # A member that announces 127.0.0.1 is on our own loopback only if this Patroni runs on this machine.
         is_here = program_answers_locally(_PATRONI_PROGRAM, asked) or _is_local_proxy(client, page.request, listed)
         cluster_members = with_reachable_hosts(map(_patroni_member, listed), asked, is_here)
         return _PatroniCluster(page.json().get("scope", ""), cluster_members, {"patroni_api": api, "account": account})
@@ -195,7 +204,10 @@ def _ask_patroni(url: Url, may_log_in: bool = True) -> _PatroniCluster:
 
 
 def _is_local_proxy(client: httpx.Client, request: httpx.Request, patroni_members: list[dict[str, Any]]) -> bool:
-    """Return whether a request has reached, through a proxy, a member on this machine. Its start time tells."""
+    """Return whether a request has reached, through a proxy, a member on this machine.
+
+    It has if the proxy and a local member's own API report the same start time of PostgreSQL.
+    """
     apis = [httpx.URL(each["api_url"]) for each in patroni_members if each.get("api_url")]
     if local := [api for api in apis if program_answers_locally(_PATRONI_PROGRAM, Member("", api.host, api.port or 0))]:
         with suppress(httpx.HTTPError, LookupError, ValueError):
@@ -228,8 +240,10 @@ def _members_from_patroni(login: LibpqLogin, report: ServerReport) -> tuple[list
     """Return the members and the entry's keys from the server's own Patroni; None if that is not found.
 
     We try the usual port, where another cluster's Patroni may answer on a shared machine. Its list decides who gets the
-    password, so it must be as trustworthy as the server. The user has not named this address, so Patroni's own login is
-    sent only with TLS.
+    password, so it must be as trustworthy as the server: with sslmode=verify-full (`checks_names`), we use only HTTPS.
+    The user has not named this address, so Patroni's own login is sent only with TLS.
+
+    `report.asked` is the address at which we reached the server, and `own_address` is its address behind any proxy.
     """
     if not (report.has_patroni and report.own_address.host):
         return None

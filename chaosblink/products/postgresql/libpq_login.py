@@ -37,16 +37,22 @@ class LibpqLogin:
     """The account that libpq would use: from the URL, its service file, its variables and its password file."""
 
     def __init__(self, url: Url, user: str = "") -> None:
-        """`user` is the default if neither the URL nor the environment names one; without it, the login name is."""
+        """Work out the account without connecting; PlatformError if a setting is invalid.
+
+        `user` is the default if neither the URL nor the environment names one. Without it, we take the user of this
+        process.
+        """
         try:
             in_url = as_libpq_parameters(url.options)
+            # These options of the URL affect what libpq takes from the service file and the PG* variables.
             deciding = ("service", "passfile", *SECURITY_PARAMETERS)
             resolved = callers_settings.resolve_parameters({key: in_url[key] for key in deciding if key in in_url})
+            # Complete the URL with the `resolved` values. Its own values win.
             user = url.username or resolved.get("user") or user or getpass.getuser()
             options = {key: resolved[key] for key in SECURITY_PARAMETERS if key in resolved} | in_url
             database = url.path or resolved.get("dbname", "")
             self._values = PostgresqlEntry.from_url(replace(url, username=user, path=database, options=options))
-            """The entry's settings, and the paths of its TLS files."""
+            """The entry's settings, such as `username` and `sslmode`, and the paths of its TLS files."""
         except ValueError as error:
             raise PlatformError(str(error)) from None
         self.password = self._values.pop("password", "") or resolved.get("password", "")
@@ -54,6 +60,7 @@ class LibpqLogin:
         self._typed_hosts = [host for host, _ in url.hosts]
         self._mode = self._values.get("sslmode", "verify-ca" if CA_CERT_KEY in self._values else "prefer")
         self.checks_names = self._mode == "verify-full"
+        """Whether a server's certificate must have the server's name."""
         if self._mode.startswith("verify") and CA_CERT_KEY not in self._values:
             self._values[CA_CERT_KEY] = self._default_ca_file()
 
@@ -84,10 +91,14 @@ class LibpqLogin:
             connection.execute("ROLLBACK")
 
     def cluster(self, name: str, members: list[Member], extra_keys: dict[str, Any]) -> Cluster:
-        """Return the cluster of these members, with `extra_keys` in its entry. The entry only refers to secrets."""
+        """Return the cluster of these members, with `extra_keys` in its entry.
+
+        The entry has no secret. It refers to the password as `env:PGPASSWORD`, and the cluster carries that variable.
+        """
         settings = {key: value for key, value in self._values.items() if key in PostgresqlEntry.settings}
         files = {key: f"file:{Path(value).absolute()}" for key, value in self._values.items() if key not in settings}
-        account = {"password": "env:PGPASSWORD" if self.password else "file:/dev/null", **files}
+        password_source = "env:PGPASSWORD" if self.password else "file:/dev/null"  # the latter is an empty password
+        account = {"password": password_source, **files}
         entry = {
             **server_list_for_file(members),
             **settings,

@@ -1,8 +1,11 @@
 """The connection over which we ask one PostgreSQL server or pooler for its state, up to 20 times a second.
 
-The connection is kept between queries. A query that misses its deadline is abandoned by cutting the connection, and a
-budget (`budget.py`) keeps such connections from piling up at a server that hangs.
-`known` has the accounts from the user's platform file. Without one, we use that of our own test platform.
+The connection is kept between queries. A query that misses its deadline is abandoned by cutting the connection. A
+server that hangs keeps its process for such a query, so a *budget* (`budget.py`) counts the abandoned connections of
+each server, and holds back new ones while there are too many.
+
+`known.services` has the accounts from the platform file, in which the user describes their servers. Without one, we use
+the account of our own test platform.
 """
 
 from __future__ import annotations
@@ -45,9 +48,8 @@ class SqlLink(Link):
         """`fallback_query` replaces the query if the server refuses one of its functions."""
         self._query = query
         self._fallback_query = fallback_query
-        dns_cache.preload(
-            *(host for host, _ in split_hosts(instance.address))
-        )  # resolves the names ahead of the first query
+        hosts = [host for host, _ in split_hosts(instance.address)]
+        dns_cache.preload(*hosts)  # resolves the names ahead of the first query
         if service := known.services.get(instance.component):
             account = current_account(service)
             from_platform_file = service_parameters(service, instance.address, instance.port)
@@ -62,18 +64,8 @@ class SqlLink(Link):
 
     async def reply(self) -> list[dict[str, Any]]:
         """Run the query and return its rows; psycopg.Error when there is no answer."""
-        is_named = not dns_cache.is_ip_address(self._parameters["host"])
-        if is_named and self._connection and not self._connection.closed and _has_moved(self._connection.info):
-            await self.close()
-        if self._connection is None or self._connection.closed:
-            # A slow login goes on for the next question, because a busy server would have to start another process.
-            if self._pending_login is None or self._pending_login.done():
-                self._pending_login = asyncio.create_task(self._log_in())
-                # Fetch its error, or asyncio would log it if no query waits for this login any more.
-                self._pending_login.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
-            self._connection = await asyncio.shield(self._pending_login)
-        connection = self._connection
-        self.abort = lambda: self._abandon(connection)  # the caller calls this when the deadline has passed
+        connection = await self._open_connection()
+        self.abort = lambda: self._abandon(connection)  # the engine calls this when the deadline has passed
         try:
             try:
                 cursor = await connection.execute(self._query)
@@ -87,6 +79,20 @@ class SqlLink(Link):
         finally:
             self.abort = None
 
+    async def _open_connection(self) -> Connection:
+        """Return the kept connection, or a new one if that is closed or the server's name leads elsewhere by now."""
+        is_named = not dns_cache.is_ip_address(self._parameters["host"])
+        if is_named and self._connection and not self._connection.closed and _has_moved(self._connection.info):
+            await self.close()
+        if self._connection is None or self._connection.closed:
+            # A slow login outlives its query and serves the next one, so a busy server need not start another process.
+            if self._pending_login is None or self._pending_login.done():
+                self._pending_login = asyncio.create_task(self._log_in())
+                # Fetch its error, or asyncio would log it if no query waits for this login any more.
+                self._pending_login.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
+            self._connection = await asyncio.shield(self._pending_login)
+        return self._connection
+
     def _abandon(self, connection: Connection) -> None:
         self._budgets.budget_of(connection).abandon(connection)
         cut_connection(connection)
@@ -96,7 +102,9 @@ class SqlLink(Link):
         try:
             self._connection = await self._budgets.connect(connect_async, with_resolved_hosts(self._parameters))
         except psycopg.OperationalError as error:
-            if not renew_account(self._parameters, self._password_file, self._parameters, error):
+            # This compares the password's file with the refused parameters, and updates those if it has changed.
+            was_rotated = renew_account(self._parameters, self._password_file, self._parameters, error)
+            if not was_rotated:
                 raise
             return await self._log_in()
         return self._connection

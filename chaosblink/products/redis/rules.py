@@ -5,6 +5,12 @@ failover would still work, and `Unexamined` for a caveat. A finding without a fi
 
 `servers.each(reader)` calls a reader for every server, and returns the results by name; `compared` does so if there are
 at least two. `servers.entry` is Redis's section of the user's platform file, and an *endpoint* is a managed service.
+`read_state` returns a server's CONFIG GET (`settings`), INFO (`info`) and ACL LIST (`acl`).
+
+`@rule` takes the rule's name, its group in the output (such as LOSS), and what it demands. `experiment` is the fault
+that would show the `effect`. A rule raises NotApplicable if it is not about these servers, and NotChecked if it cannot
+tell. Users may paste a fix into production, so `servers.if_healthy` and `fixes.unless_data_is_wiped` replace one with a
+safer first step while it could do harm. `may_lose` is the setting by which the user accepts lost writes.
 """
 
 from __future__ import annotations
@@ -128,7 +134,8 @@ def masterauth(servers: Servers) -> Found:
         others = {name: other for name, other in states.items() if name != server_name}
         if refusing := [name for name, other in others.items() if not accepts_replication_login(other, state)]:
             defect = f"wrong for {', '.join(refusing)}" if state.settings["masterauth"] else "empty"
-            # If one server accepts the present password, another would break that link.
+            # We propose another password only if no server accepts the present one, or we would break a working link.
+            # Servers that the platform file does not list (`unlisted`) might accept it.
             is_refused_by_all = len(refusing) == len(others) and not servers.unlisted
             fix = _fix_for_masterauth(server_name, states) if is_refused_by_all else ""
             yield Finding(f"masterauth of {server_name} is {defect}", fixes.unless_data_is_wiped(servers, states, fix))
@@ -141,9 +148,7 @@ def _check_replication_rights(servers: Servers, states: dict[str, ServerState]) 
         yield Finding(str(why), "turn it on everywhere, once every server has a TLS port that the Sentinels use")
     for server_name, state in states.items():
         for user in sorted({replication_user(other) for name, other in states.items() if name != server_name}):
-            if unavailable := state.renamed_or_disabled(
-                REPLICATION_COMMANDS
-            ):  # PSYNC or REPLCONF is renamed or disabled
+            if unavailable := state.renamed_or_disabled(REPLICATION_COMMANDS):  # PSYNC or REPLCONF
                 fix = f"protect it with an ACL in place of rename-command; {fixes.RESTART_ADVICE}"
                 yield Finding(f"{server_name} does not offer {' and '.join(unavailable)}", servers.if_healthy(fix))
             elif rights := state.missing_rights(user, REPLICATION_COMMANDS):
@@ -179,15 +184,16 @@ def _fix_for_masterauth(server_name: str, states: dict[str, ServerState]) -> str
     step=Step.REJOIN,
 )
 def _saved_settings(servers: Servers) -> Found:
-    if not servers.parts or servers.is_endpoint:
+    has_platform_file = bool(servers.parts)
+    if not has_platform_file or servers.is_endpoint:
         raise NotApplicable
     changed = {name: state for name, state in servers.each(read_state).items() if state.may_have_run_config_set}
     runs_in_pods = "selector" in servers.entry  # we read files only on hosts
     files = {} if runs_in_pods else {name: state.info["config_file"] for name, state in changed.items()}
     with_config_file = [server for server in servers.answers if files.get(server.name)]
-    ignoring_errors = replace(
-        servers, gaps=[]
-    )  # an unreadable file is only a caveat, and must not keep the rule from passing
+    # `each` notes a server that it cannot read in `gaps`, and a rule with a gap cannot pass. An unreadable file is only
+    # a caveat, so we read through a copy with a list of its own.
+    ignoring_errors = replace(servers, gaps=[])
     saved = ignoring_errors.each(
         lambda redis, server: read_saved_settings(redis, server, files[server.name]), with_config_file
     )
@@ -213,6 +219,7 @@ def _saved_settings(servers: Servers) -> Found:
 )
 def same_settings(servers: Servers) -> Found:
     states = servers.compared(read_state)
+    # `differences` yields a sentence for each of the named keys whose value differs between the servers.
     infos = {name: state.info | {"modules": _modules(state)} for name, state in states.items()}
     restart = servers.if_healthy(
         f"give every server the highest version or number, and all modules; {fixes.RESTART_ADVICE}"
@@ -266,9 +273,12 @@ _IRRELEVANT_ACL_WORDS = {"-slaveof", "-replicaof", "+slaveof", "+replicaof", "sa
 def _fix_for_missing_login(user: str, master: str, states: dict[str, ServerState]) -> str:
     """Return a command that only adds a user or a password. Any other could lock clients out, or let strangers in."""
     passwords = {name: value.password_hashes.get(user, frozenset()) for name, value in states.items()}
-    lacking = [name for name, hashes in passwords.items() if hashes < passwords[master]]  # a proper subset
-    has_further_rules = any({*states[name].acl.get(user, ())} - {*states[master].acl[user]} for name in lacking)
-    if has_further_rules or not lacking or any("nopass" in hashes for hashes in passwords.values()):
+    # These servers have only some of the master's passwords for the user, or none.
+    lacking = [name for name, hashes in passwords.items() if hashes < passwords[master]]
+    has_rules_that_master_lacks = any(
+        set(states[name].acl.get(user, ())) - set(states[master].acl[user]) for name in lacking
+    )
+    if has_rules_that_master_lacks or not lacking or any("nopass" in hashes for hashes in passwords.values()):
         return ""
     if disabled := [one for one in lacking if states[one].is_user_disabled(user)]:
         return f"{user} is turned off on {', '.join(disabled)}; if that was meant, turn it off on every server"

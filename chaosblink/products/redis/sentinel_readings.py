@@ -1,7 +1,8 @@
 """Reads from the Sentinels what the conformance rules judge.
 
-`read_views` fetches one Sentinel's entries for each master, its replicas and the other Sentinels. If our account lacks
-a right, the result is `NotChecked`, with the ACL command that would help.
+The rules predict whether a failover would work. They call `read_views` for each Sentinel, which fetches its entries for
+each master, its replicas and the other Sentinels (its peers). If our account lacks a right, the result is `NotChecked`,
+with a reason and the ACL command that would help. `sentinels.service` has the Sentinels' settings and our account.
 """
 
 from __future__ import annotations
@@ -42,8 +43,7 @@ class SentinelView:
 def read_views(component: Server, server: Instance) -> dict[str, SentinelView]:
     """Return a Sentinel's view of each of the platform's masters, by name."""
     sentinels: Sentinel = component.neighbour("sentinel")
-    role_queries = sentinels.asks(sentinels.known).commands  # one for each master, ending in its name
-    master_names = [words[-1] for words in role_queries] or [sentinels.service.value("master")]
+    master_names = _master_names(sentinels)
     views = dict.fromkeys(master_names, SentinelView())
     with sentinels.client(server) as connection:
         try:
@@ -57,12 +57,12 @@ def read_views(component: Server, server: Instance) -> dict[str, SentinelView]:
                     replicas = sentinel_entries(connection, "SENTINEL REPLICAS", name)
                     peers = sentinel_entries(connection, "SENTINEL SENTINELS", name)
                     views[name] = SentinelView(
-                        master,
-                        replicas,
-                        peers,
-                        why_no_quorum(connection, name, must_answer=True),
-                        own_info,
-                        denied_users,
+                        master=master,
+                        replicas=replicas,
+                        peers=peers,
+                        why_no_quorum=why_no_quorum(connection, name, must_answer=True),
+                        own_info=own_info,
+                        users_denied_a_vote=denied_users,
                     )
         except redis.exceptions.NoPermissionError:
             rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
@@ -72,18 +72,29 @@ def read_views(component: Server, server: Instance) -> dict[str, SentinelView]:
     return views
 
 
+def _master_names(sentinels: Sentinel) -> list[str]:
+    """Return the names under which the Sentinels should know the platform's masters."""
+    # The query with which we poll a Sentinel has one command for each master, ending in its name.
+    polled_commands = sentinels.asks(sentinels.known).commands
+    return [words[-1] for words in polled_commands] or [sentinels.service.value("master")]
+
+
 def _users_denied_a_vote(
     connection: redis.Redis, info: Fields, account: str, server_list: str
 ) -> tuple[str, ...] | NotChecked:
     """Return the users of a Sentinel's peers that may not ask for its vote, or why that is not known.
 
-    PING and CKQUORUM succeed without that right. Sentinels have had users since Redis 6.2.
+    PING and CKQUORUM succeed without that right, so nothing else would show that it is missing. We find the peers among
+    the Sentinel's clients, and try the request with ACL DRYRUN. Sentinels have had users since Redis 6.2.
+
+    `account` (our user) and `server_list` (the Sentinels' names) only go into the advice.
     """
     if tuple(map(int, info["redis_version"].split(".")[:2])) < (6, 2):
         return ()
     try:
         state = ServerState({"INFO": info, "ACL LIST": connection.execute_command("ACL LIST")})
         clients = connection.execute_command("CLIENT LIST") if state.restricted_users else []
+        # Peers name their connections. If none has a name, we recognize them by their last command.
         named = [each for each in clients if each["name"].startswith("sentinel-")]
         peers = named or [each for each in clients if each["cmd"] in ("ping", "publish")]
         users = sorted({each["user"] for each in peers} & {*state.restricted_users})

@@ -1,8 +1,12 @@
 """The conformance rules that name each setting and state of Redis and Sentinel whose effect on a failover is unknown.
 
 The other rules predict a failover only from what they know. These two yield `NotUnderstood` for anything unusual, which
-makes the verdict inconclusive instead of wrong. `settings.py` has the lists of what is usual. A Sentinel's
-`SentinelView` is its entries for one master, the replicas and its peers.
+makes the verdict inconclusive instead of wrong. `NotUnderstood` takes the setting's name, the server (if only one is
+concerned) and the possible effect. `Unexamined` and `Assumed` name what a rule cannot read, and do not break it.
+`settings.py` has the lists of what is usual.
+
+The engine calls the two functions with `@rule`. `servers.each(reader, chosen)` returns the reader's result for each
+chosen server, by name. A Sentinel's `SentinelView` is its entries for one master, the replicas and its peers.
 """
 
 from __future__ import annotations
@@ -56,9 +60,9 @@ _DNS_CAN_BLOCK = "if a host name vanishes with its server, each DNS lookup can b
 
 @rule("redis-understood", TAKEOVER, "We understand every setting and state of Redis", step=Step.PROMOTE, **_RULE_TEXTS)
 def servers_understood(servers: Servers) -> Found:
-    if servers.is_endpoint:
+    if servers.is_endpoint:  # a managed service, whose servers we cannot ask one by one
         raise NotApplicable
-    states = servers.each(read_state, [server for server, answer in servers.answers.items() if answer.role])
+    states = servers.each(read_state, _answering(servers))
     for server_name, state in states.items():
         yield from _unusual_states(server_name, state.info)
     for server_name, state in states.items():
@@ -69,6 +73,11 @@ def servers_understood(servers: Servers) -> Found:
     for leader in servers.leaders:
         if leader.name in states:
             yield from _replicas_short_of_connections(states[leader.name], states)
+
+
+def _answering(servers: Servers) -> list[Instance]:
+    """Return the servers that have told us their role."""
+    return [server for server, answer in servers.answers.items() if answer.role]
 
 
 def _unusual_states(server_name: str, info: Fields) -> Found:
@@ -115,26 +124,27 @@ def _read_global_settings(sentinels: Sentinel, server: Instance) -> Fields | Non
     **_RULE_TEXTS,
 )
 def sentinels_understood(servers: Servers) -> Found:
-    readings = servers.each(_read_global_settings, [name for name, answer in servers.answers.items() if answer.role])
+    readings = servers.each(_read_global_settings, _answering(servers))
     if unreadable := [name for name, values in readings.items() if values is None]:
         yield Unexamined(f"resolve-hostnames and the timers of {', '.join(unreadable)}, which the account may not read")
     global_settings = {name: values for name, values in readings.items() if values}
     for name, values in global_settings.items():
-        unjudged = {
-            key: value for key, value in values.items() if not settings.UNDERSTOOD_SENTINEL_SETTINGS.fullmatch(key)
-        }
-        in_use = {
-            key: value
-            for key, value in unjudged.items()
-            if key in settings.DEFAULT_TIMERS_MS or not settings.is_off(value)
-        }
-        yield from not_understood({name: in_use}, known=(), defaults=settings.DEFAULT_TIMERS_MS)
+        yield from _unusual_global_settings(name, values)
     for _, all_views in views_by_master(servers):
-        views = {name: view for name, view in all_views.items() if view.master}
+        views = {name: view for name, view in all_views.items() if view.master}  # of the Sentinels that watch it
         for name, view in views.items():
             yield from (setting._replace(server=name) for setting in _unusual_in_view(view, len(views)))
         yield from _differences_between(views)
         yield from _dependence_on_dns(servers, views, global_settings)
+
+
+def _unusual_global_settings(sentinel: str, values: Fields) -> Found:
+    """Yield each timer that differs from its default, and each unknown setting that is switched on."""
+    unknown = {key: value for key, value in values.items() if not settings.UNDERSTOOD_SENTINEL_SETTINGS.fullmatch(key)}
+    timers_or_switched_on = {
+        key: value for key, value in unknown.items() if key in settings.DEFAULT_TIMERS_MS or not settings.is_off(value)
+    }
+    yield from not_understood({sentinel: timers_or_switched_on}, known=(), defaults=settings.DEFAULT_TIMERS_MS)
 
 
 def _unusual_in_view(view: SentinelView, sentinel_count: int) -> list[NotUnderstood]:
@@ -147,17 +157,15 @@ def _unusual_in_view(view: SentinelView, sentinel_count: int) -> list[NotUnderst
     unusual += [
         NotUnderstood(name, why=why) for name, (least, why) in _SHORTEST_MS.items() if int(master[name]) < least
     ]
-    symptoms = (
-        ("parallel-syncs", int(master["parallel-syncs"]) < 1, "replicas are redirected only after failover-timeout"),
-        ("role-reported", master["role-reported"] != "master", "the master that it watches says it is a replica"),
-        (
-            "num-other-sentinels",
-            len(view.peers) + 1 < sentinel_count,
-            "it lacks a peer; two may share a myid or an address",
-        ),
-        ("simulate-failure", view.own_info["sentinel_simulate_failure_flags"], "it will exit during a failover"),
-    )
-    return unusual + [NotUnderstood(name, why=why) for name, is_present, why in symptoms if is_present]
+    if int(master["parallel-syncs"]) < 1:
+        unusual.append(NotUnderstood("parallel-syncs", why="replicas are redirected only after failover-timeout"))
+    if master["role-reported"] != "master":
+        unusual.append(NotUnderstood("role-reported", why="the master that it watches says it is a replica"))
+    if len(view.peers) + 1 < sentinel_count:
+        unusual.append(NotUnderstood("num-other-sentinels", why="it lacks a peer; two may share a myid or an address"))
+    if view.own_info["sentinel_simulate_failure_flags"]:
+        unusual.append(NotUnderstood("simulate-failure", why="it will exit during a failover"))
+    return unusual
 
 
 def _differences_between(views: Views) -> Found:
@@ -181,7 +189,7 @@ def _dependence_on_dns(servers: Servers, views: Views, global_settings: dict[str
     host_names = sorted(
         {each[key] for each in entries for key in ("ip", "master-host") if _needs_dns(each.get(key, "?"))}
     )
-    in_containers = any(CONTAINERS in part.written for part in servers.parts.values())
+    in_containers = any(CONTAINERS in part.written for part in servers.parts.values())  # as the user's file says
     if doubtful := [name for name in host_names if in_containers or not _is_fully_qualified(name)]:
         yield NotUnderstood("hostnames", why=f"the failover depends on {', '.join(doubtful)}; {_DNS_CAN_BLOCK}")
     elif host_names:

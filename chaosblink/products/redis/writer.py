@@ -5,7 +5,10 @@ A *path* is one such client, and has its own list. It finds the master by asking
 error, `verdict` decides between `fail`, if nothing can have been written, and `unknown`.
 
 `RedisPath` gives up at a deadline, and so measures the outage. `PatientRedis` waits for any answer, and so catches a
-write that a frozen old master acknowledges late. The run's `Spec` has the servers' current addresses.
+write that a frozen old master acknowledges late. Both find the master through `MasterOfSet`, if they ask the Sentinels.
+
+The run's `Spec` has the servers' current addresses. Its `RedisRoute` has the accounts and the edge's address, and says
+whether Redis is `managed`: a service without Sentinels, of which we know only that address.
 """
 
 from __future__ import annotations
@@ -123,7 +126,7 @@ class MasterOfSet:
         self._asked_last = [*(name for name in self._asked_last if name != sentinel.name), sentinel.name]
 
     def _rank(self, sentinel: Instance) -> int:
-        """Return a Sentinel's rank in the order of asking."""
+        """Return a Sentinel's rank in the order of asking. Those that have given no trouble come first, with -1."""
         return self._asked_last.index(sentinel.name) if sentinel.name in self._asked_last else -1
 
 
@@ -149,6 +152,7 @@ class RedisPath(Path):
         self._waits_for_replica = False
         """Whether each write is followed by WAIT."""
         self._master_finder = _new_master_finder(spec, self._route, path.path)
+        """None if this path writes through the edge."""
         self._proxy_addresses = None if self._master_finder else rotate_addresses(self._route.edge_address)
         """Yields the proxy's addresses in a rotating order."""
         if self._route.managed:
@@ -157,8 +161,9 @@ class RedisPath(Path):
         self._server_behind_proxy: WeakKeyDictionary[Connection, str] = WeakKeyDictionary()
         """The server that each connection through the proxy has reached."""
         self._identifies_server = self._route.is_proxied and not self._master_finder
-        """Whether a new connection asks which server that is."""
+        """Whether a new connection asks with CLIENT INFO which server it has reached."""
         self._idle_since: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
+        """When each connection went back into the pool, on the monotonic clock."""
 
     async def operate(self, attempt: Attempt) -> None:
         """Append the attempt's id and record the server's address."""
@@ -216,15 +221,22 @@ class RedisPath(Path):
         return self._server_behind_proxy.get(connection, "")
 
     async def _connect(self) -> Connection:
-        """Connect to the master that the Sentinels name, or else to the first address of the proxy that accepts."""
         if self._master_finder:
-            host = ""
-            try:
-                host, port = await self._master_finder.find()
-                return await self._dial(*reachable_address(self._spec.instances_of("redis"), host, port))
-            except BaseException:
-                self._invalidate_master(host)
-                raise
+            return await self._connect_through_sentinels(self._master_finder)
+        return await self._connect_through_edge()
+
+    async def _connect_through_sentinels(self, master_finder: MasterOfSet) -> Connection:
+        """Connect to the master that the Sentinels name. After a failure, they are asked again."""
+        host = ""  # stays empty if no Sentinel names a master
+        try:
+            host, port = await master_finder.find()
+            return await self._dial(*reachable_address(self._spec.instances_of("redis"), host, port))
+        except BaseException:
+            self._invalidate_master(host)
+            raise
+
+    async def _connect_through_edge(self) -> Connection:
+        """Connect to the first address of the edge that accepts. If none does, raise the error of the last."""
         assert self._proxy_addresses is not None
         *earlier, last = split_hosts(",".join(next(self._proxy_addresses)), self._route.edge_port)
         for host_and_port in earlier:
@@ -240,6 +252,7 @@ class RedisPath(Path):
         return ""
 
     async def _dial(self, address: str, port: int) -> Connection:
+        """Open a connection and log in. The login may pick up a rotated password, which we keep."""
         arguments = (address, port, self._password, self._timeout_s, self._route.username)
         connection = (
             new_endpoint_connection(*arguments, db=self._route.db)
@@ -270,7 +283,8 @@ def _new_master_finder(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet 
     """Return how a path asks the Sentinels for its master; None if it writes through a proxy or an endpoint."""
     store = path.partition("/")[0]
     is_edge_path = store == "redis-master"  # other stores are named after their set, as in `redis-1`
-    if is_edge_path or route.managed or (route.is_proxied and client_kind_of(path) != PATIENT_DIRECT):
+    bypasses_proxy = client_kind_of(path) == PATIENT_DIRECT  # the patient writer that goes straight to the master
+    if is_edge_path or route.managed or (route.is_proxied and not bypasses_proxy):
         return None
     password = read_secret_file(route.sentinel_password_file) if route.sentinel_password_file else ""
     name = route.master or store.replace("redis-", "set-")
@@ -280,14 +294,15 @@ def _new_master_finder(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet 
 
 
 class PatientRedis(RedisPath):
-    """Appends through the edge or at the master that the Sentinels name, and waits until the replica has the write."""
+    """The paths without a deadline. Most follow each write with WAIT, until a replica has it."""
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         super().__init__(spec, path)
         self._pool = Pool(self._connect, path.connections, use_all=True)
-        self._waits_for_replica = (
-            self._route.wait if self._route.managed else client_kind_of(path.path) != PATIENT_PLAIN
-        )
+        if self._route.managed:
+            self._waits_for_replica = self._route.wait  # only if the run asks for WAIT
+        else:
+            self._waits_for_replica = client_kind_of(path.path) != PATIENT_PLAIN  # that path shows the loss without it
         self._identifies_server = not self._master_finder and not self._route.managed
 
     async def _connect(self) -> Connection:

@@ -1,8 +1,10 @@
 """Asks Vault's servers about themselves, for the commands that write and check a platform file.
 
-`chaosblink describe` calls `ask_port` with a container's port, a `Door`, and gets the server's report as a `Told`.
-`chaosblink check` calls `why_unsupported` and `compare_members`; the latter returns as `Members` where the cluster
-differs from the file.
+A platform file is the YAML in which the user lists the servers to test. Two commands call this module:
+
+- `chaosblink describe` writes a first file. It calls `ask_port` for each open port of a container (a `Door`), and makes
+  the server's entry from the returned `Told`.
+- `chaosblink check` compares a file with the running `servers`. It calls `why_unsupported` and `compare_members`.
 """
 
 from __future__ import annotations
@@ -26,7 +28,10 @@ UNSEAL_LINE = "after_start: ./unseal.sh http://{address}  # a killed server stay
 
 
 def ask_port(door: Door) -> Told | None:
-    """Return what a server tells everybody. No secret is sent, so its certificate need not be trusted."""
+    """Return what a server tells without a login; None if no Vault answers there.
+
+    No secret is sent, so its certificate need not be trusted.
+    """
     unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     unverified.check_hostname = False
     unverified.verify_mode = ssl.CERT_NONE
@@ -39,16 +44,17 @@ def ask_port(door: Door) -> Told | None:
             continue
         if scheme == "http":
             return replace(report, settings={})  # without TLS, no certificate's name is needed
-        return replace(report, lacks={"ca.crt": "it uses TLS"})
+        return replace(report, lacks={"ca.crt": "it uses TLS"})  # `describe` asks the user to supply this file
     return None
 
 
 def _from_answers(seal: dict[str, Any], leader: dict[str, Any]) -> Told:
+    """Return a server's report from its pages sys/seal-status and sys/leader."""
     host = urlsplit(leader.get("leader_address") or "").hostname or ""
     return Told(
         "vault",
         cluster=str(seal.get("cluster_id", "")),
-        leads=not seal["sealed"],  # a standby passes writes on
+        leads=not seal["sealed"],  # this means that it takes writes, and a standby passes them on
         settings={"host": ProposedValue(host, "a guess: a name that is in every server's certificate")} if host else {},
         unsupported=_why_no_failover(seal, leader),
         line=UNSEAL_LINE if seal_type(seal) == "shamir" else "",
@@ -64,14 +70,19 @@ def _why_no_failover(seal: dict[str, Any], leader: dict[str, Any]) -> str:
 
 
 def why_unsupported(servers: RunningServers) -> str:
-    """Return why the first server's storage cannot be tested."""
+    """Return why the first server's storage cannot be tested; empty if it can."""
     first = servers.instances()[0]
-    why = _why_no_failover(*(_get_json(servers, first, path) for path in ("sys/seal-status", "sys/leader")))
-    return why and f"{first.name}: {why}"
+    seal = _get_json(servers, first, "sys/seal-status")
+    leader = _get_json(servers, first, "sys/leader")
+    why = _why_no_failover(seal, leader)
+    return f"{first.name}: {why}" if why else ""
 
 
 def compare_members(servers: RunningServers) -> Members:
-    """Compare the file with the servers' cluster ids, and with Raft's voters if a token may read those."""
+    """Compare the file with the servers' cluster ids, and with Raft's voters if a token may read those.
+
+    An empty `Members()` means that no difference was found.
+    """
     instances = servers.instances()
     seals = {server: _get_json(servers, server, "sys/seal-status") for server in instances}
     leader = next(server for server in instances if servers.role(server) == servers.leading)
@@ -83,7 +94,11 @@ def compare_members(servers: RunningServers) -> Members:
     raft = _get_json(servers, leader, RAFT_PATH, servers.service.value(ADMIN_TOKEN) or servers.service.value("token"))
     if "data" not in raft:
         return Members(unknown=f"allow the token to read {RAFT_PATH}")
-    raft_servers = raft["data"]["config"]["servers"]
+    return _compare_voters(raft["data"]["config"]["servers"], instances)
+
+
+def _compare_voters(raft_servers: list[dict[str, Any]], instances: list[Instance]) -> Members:
+    """Compare Raft's list of servers with the file's `instances`, each of which must be a voter."""
     voters = [each for each in raft_servers if each["voter"]]
     non_voters = [name for each in raft_servers if not each["voter"] and (name := _name_in_file(each, instances))]
     if non_voters or len(voters) < len(instances):
@@ -93,7 +108,9 @@ def compare_members(servers: RunningServers) -> Members:
         remedy = "a non-voter never takes over, so promote it once it is healthy, or leave it out of the file"
         return Members(problems=[f"{summary}; {remedy}"])
     unlisted = [each["node_id"] for each in voters if not _name_in_file(each, instances)]
-    return Members(unlisted[: len(voters) - len(instances)])
+    # A listed server may have a name and an address that we do not recognize, so we report only the surplus.
+    surplus = len(voters) - len(instances)
+    return Members(unlisted=unlisted[:surplus])
 
 
 def _name_in_file(member: dict[str, Any], instances: list[Instance]) -> str:

@@ -28,9 +28,12 @@ class SettingsTable:
     always_understood: str
     """Those that are judged or harmless with any value, separated by spaces."""
     harmless_ranges: Mapping[str, tuple[float, float, str]] = field(default_factory=dict)
-    """Numbers that are harmless within a range, and what they can do outside it."""
+    """For each numeric setting: its lowest and highest harmless value, and the effect of any other."""
     harmless_patterns: Mapping[str, tuple[str, str]] = field(default_factory=dict)
-    """The harmless values as a pattern, and what another can do."""
+    """For each setting: a pattern of its harmless values, and the effect of any other.
+
+    With the empty pattern, the setting is harmless only while it is not set.
+    """
 
     def not_understood(self, settings: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
         """Yield those of the `settings` that are not understood. One that is empty or false is at its default."""
@@ -170,7 +173,10 @@ def doubts_in_repmgr_conf(conf: Mapping[str, str], server: str) -> Iterator[NotU
     yield from REPMGR.not_understood(conf, server)
     attempts = conf.get("reconnect_attempts", "6")  # repmgr's defaults
     apart_s = conf.get("reconnect_interval", "10")
-    if not attempts.isdecimal() or (apart_s.isdecimal() and (int(attempts) - 1) * int(apart_s) > _LONGEST_USUAL_WAIT_S):
+    # Each of the two may be harmless, while together they make repmgrd wait too long before a failover.
+    are_numbers = attempts.isdecimal() and apart_s.isdecimal()
+    waits_too_long = are_numbers and (int(attempts) - 1) * int(apart_s) > _LONGEST_USUAL_WAIT_S
+    if not attempts.isdecimal() or waits_too_long:
         yield NotUnderstood("reconnect_attempts", server, _DELAYS_FAILOVER)
 
 
@@ -180,6 +186,6 @@ def doubts_in_patroni_section(section: Mapping[str, Any], server: str = "") -> I
     Custom methods to create a replica are skipped, because the user chooses their names.
     """
     methods = section.get("create_replica_methods") or section.get("create_replica_method") or ()
-    copies = {name for name, value in section.items() if isinstance(value, dict) and "command" in value}
-    rest = {name: value for name, value in section.items() if name not in copies and name not in methods}
+    with_command = {name for name, value in section.items() if isinstance(value, dict) and "command" in value}
+    rest = {name: value for name, value in section.items() if name not in with_command and name not in methods}
     return PATRONI_POSTGRESQL.not_understood(rest, server)
