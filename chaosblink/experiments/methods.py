@@ -3,6 +3,9 @@
 A method, such as `kill`, is a template for an experiment's steps, written once for all components
 (experiments/README.md). `AppliedMethod` writes the steps, with timeouts that follow from the platform's settings. Those
 come from the user's platform file, or from a plug-in. Our own settings are in an experiment's `extensions`.
+
+An experiment (`Content`) is a mapping in Chaos Toolkit's format, where `method` has a second meaning: at the top, it is
+the list of steps. Only in our extension does it name a template. `with_all_steps` is the main function.
 """
 
 from __future__ import annotations
@@ -58,7 +61,7 @@ def generate_experiment(
     }
     applied = AppliedMethod(content, platform_settings)
     content |= {
-        "title": applied.event[0].upper() + applied.event[1:],
+        "title": applied.event[0].upper() + applied.event[1:],  # `event` says in words what happens
         "description": applied.method.description,
         "tags": applied.tags,
     }
@@ -68,12 +71,17 @@ def generate_experiment(
 
 
 def with_all_steps(content: Content, platform_settings: FileSettings | None = None) -> Content:
-    """Return an experiment with all its steps; one that names no `method` and no way it `ends` is complete already."""
+    """Return an experiment with all its steps.
+
+    It needs completing if our extension names a template (`method`), or says how the file's own fault `ends`. Any other
+    experiment is complete already.
+    """
     if not {"method", "ends"} & chaosblink_extension(content).keys():
         return content
     content = _without_written_out(content)
     applied = AppliedMethod(content, platform_settings or installed_description())
-    used_up = ("method", "ends", _CHECKSUM, *CONVERTERS)  # these settings have gone into the steps
+    # These settings have gone into the steps. The keys of CONVERTERS are those such as `hold_for` and `back_within`.
+    used_up = ("method", "ends", _CHECKSUM, *CONVERTERS)
     other_settings = {key: value for key, value in chaosblink_extension(content).items() if key not in used_up}
     new_extension = {
         "round_takes_s": applied.longest_round_s,
@@ -107,9 +115,10 @@ def add_steps_in_place(experiment: Content, configuration: Content) -> None:
 
 
 def _without_written_out(content: Content) -> Content:
-    """Drop the steps that were written out for one platform; PlatformError if that would discard a user's changes.
+    """Drop the copy of its template's steps that a file has for its readers, so that we can write them anew.
 
-    The rollback is left to our control, which never undoes the faults of another run that holds the platform.
+    That copy fits only one platform. If the user has edited it, raise PlatformError instead of discarding their work.
+    The rollback is not written anew: our control does it, and never undoes the faults of another run.
     """
     if not {"method", _CHECKSUM} <= chaosblink_extension(content).keys():
         return content

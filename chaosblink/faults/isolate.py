@@ -1,8 +1,9 @@
 """Isolate: drop the packets between one server (an instance) and all others while it keeps running.
 
 The engine calls `prepare` and then `hit`. Both act only through `Servers`, which has an implementation for local
-processes, for hosts and for pods. The run's clients are the load and the probes of the experiment. `traits` describe
-the fault to the rest of the engine.
+processes, for hosts and for pods. It stands for the victims, and has one `network` for each. A `Span` is the earliest
+and the latest moment at which something may have happened. The run's clients are the load and the probes of the
+experiment. `traits` describe the fault to the rest of the engine.
 """
 
 from __future__ import annotations
@@ -30,25 +31,26 @@ class Isolate(ServerFault):
     leaves: tuple[Leftover, ...] = (Leftover.PARTITION,)
     traits = Traits(
         removes="server",
-        sudden=True,
-        hangs=True,
-        done="cut off",
-        splits=True,
+        sudden=True,  # a leader has no time to hand over
+        hangs=True,  # the victim lives on, but does not answer on its open connections
+        done="cut off",  # the words for what happens to a victim
+        splits=True,  # several victims would also lose each other
         # Its arguments in experiments that act at a stage of the failover. Clients on both sides can lose writes.
         staged={"clients": False},
-        cards=(Card(place=3), Card(place=4, arguments={"outbound": False})),  # its uses in a series of random faults
-        builds_on=("isolate",),
-        basic=True,
-        by_agents=True,
+        # A series of random faults draws it from a deck of cards: as a full partition, or as an inbound one.
+        cards=(Card(place=3), Card(place=4, arguments={"outbound": False})),
+        builds_on=("isolate",),  # what a server outside a cluster must allow
+        basic=True,  # every consent that a user has given to a run covers it
+        by_agents=True,  # in a cluster, our pod on the victim's node injects it
     )
 
     def __init__(self, target: Any, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
-        """`clients=False`: the run's clients, and the file's proxies and applications, still reach the victim."""
+        """With `clients=False`, the run's clients and the user's proxies and applications still reach the victim."""
         if not (inbound or outbound):
             raise FaultError("isolate: inbound and outbound cannot both be false")
         super().__init__(target)
         self.settings = {"inbound": inbound, "outbound": outbound, "clients": clients}
-        self.checks_clients = not clients
+        self.checks_clients = not clients  # asks the engine to call `check_clients` after the hit
 
     def prepare(self, servers: Servers) -> None:
         for network in servers.networks:
@@ -64,6 +66,7 @@ class Isolate(ServerFault):
         """Raise FaultError if the partition should spare the clients, but a store's server no longer answers them.
 
         Servers without a leader are not checked: a proxy may be silent just because it has lost the store behind it.
+        The result is a remark for the user, and this fault has none.
         """
         server_class = components.SERVER_CLASSES.get(instance.component)
         has_leader = server_class and server_class.leading

@@ -18,7 +18,7 @@ ROUND_VARIABLE = "CHAOSBLINK_ROUND"
 GO_VARIABLE = "CHAOSBLINK_GO"
 """Environment variable: the path of a file. In a round, an experiment starts its method once this file exists."""
 TO_USER = "to_user"
-"""The key that is true in a `add_event` whose text the round prints at once."""
+"""If this key is true in an event's data, the round prints the event's text at once."""
 
 
 def waiting_file_for(go: Path) -> Path:

@@ -4,7 +4,11 @@ Would it be kept with the allowance that a slow machine gets? And would it be ke
 Both are answered by calling its checker again, with a higher bound or with some timeouts counted as successes.
 
 A promise is a release gate such as "writes are back within 8 s": a checker with a bound. The checker's `Kind` says what
-it measures, and the finding's `measured` is that figure. t0 is the moment at which the round's fault took effect.
+it measures, and the finding's `measured` is that figure. A round (`recorded`) is the recording of one fault, and t0 is
+the moment at which that took effect. A span is a start and an end in ns.
+
+For example, writes must be back within 8 s, but took 10 s. If the machine was slow for 3 s of that outage, the bound
+grows to 11 s. No bound grows beyond MAX_BOUND_FACTOR times its value.
 """
 
 from __future__ import annotations
@@ -47,16 +51,20 @@ def spans_where_speed_mattered(recorded: Round, kind: Kind, finding: Finding) ->
     if never_recovered or kind is Kind.LEADER_CHANGES:
         return [(t0, round_end)]
 
-    if is_about_outage or kind in (Kind.FAILURES, Kind.SERVICE):
+    if is_about_outage or kind in (Kind.FAILURES, Kind.SERVICE):  # speed mattered while clients were not served
         clients = list(recorded.clients.values())
         bad = [(op.start, op.end) for client in clients for op in client.operations if op.outcome != "ok"]
-        if is_about_outage and recorded.rules.counts_held_requests:  # requests that hang without failing count too
+        # Requests that hang without failing count too, except in the rounds of older releases.
+        if is_about_outage and recorded.rules.counts_held_requests:
             bad += interruption_spans(clients, t0)
-        outage_end = t0 + measured_ns if kind is Kind.OUTAGE else t0
-        return merge_spans([(t0, outage_end), *bad], gap_ns=MIN_WINDOW_NS)
+        outage_end = t0 + measured_ns if kind is Kind.OUTAGE else t0  # only the figure of an OUTAGE counts from t0
+        return merge_spans([(t0, outage_end), *bad], gap_ns=MIN_WINDOW_NS)  # this bridges gaps of up to 3 s
 
-    if kind is Kind.TIME and finding.measured is not None:  # without a figure, it never happened, or two servers led
-        # Such a time counts from t0 or from the fault's end, so the span allows for both.
+    # Any other time, such as that to rejoin. If it has no figure, the event never happened or two servers led, and
+    # speed explains neither.
+    if kind is Kind.TIME and finding.measured is not None:
+        # Such a time counts from t0 or from the fault's end, so the span allows for both. If we held the fault until
+        # the clients were served, the end of that hold takes the place of t0.
         earliest_start = recorded.hold_ended_at or t0
         latest_start = recorded.reverted_at or t0
         return [(earliest_start, latest_start + measured_ns)]
@@ -96,7 +104,7 @@ def judge_with_allowance(
         return checker.check(
             timeouts.with_timeouts_excused(recorded, slow_spans, except_outage=True), promise.bound, margin=factor
         )
-    # 6. Any other promise allows some timeouts.
+    # 6. For any other promise, timeouts in the slow spans count as successes, up to a limit for each client.
     return recheck(timeouts.with_timeouts_excused(recorded, slow_spans), promise.bound)
 
 

@@ -78,6 +78,7 @@ def _lines_without_data(log: str) -> Iterator[str]:
     for line in lines:
         if after_data and _CONTINUATION_LINE.match(line):
             continue
+        # A CSV record becomes a plain line first. A JSON record is cleaned field by field, and is then done.
         if csv_prefix := _CSV_RECORD.match(line):
             line = line[: csv_prefix.end()] + _csv_as_line(line[csv_prefix.end() :], lines)
         elif (record := _json_without_data(line)) is not None:
@@ -85,22 +86,31 @@ def _lines_without_data(log: str) -> Iterator[str]:
             if is_complete:
                 yield record
             continue
-        data_marker = _ONLY_DATA.search(line)
-        message_start = _MESSAGE.search(line)
-        is_only_data = data_marker and not (message_start and message_start.start() < data_marker.start())
-        if is_only_data:
+        if _is_only_data(line):
             after_data = True
             continue
-        kept = (
-            line[: message_start.end()] + _without_data(line[message_start.end() :])
-            if message_start
-            else _without_quotation(line)
-        )
+        kept = _plain_line_without_data(line)
         after_data = kept != line
         yield kept
 
 
+def _is_only_data(line: str) -> bool:
+    """Return whether a line has a marker such as `STATEMENT:`, and that marker is not just a part of a message."""
+    if not (data_marker := _ONLY_DATA.search(line)):
+        return False
+    message_start = _MESSAGE.search(line)
+    return not (message_start and message_start.start() < data_marker.start())
+
+
+def _plain_line_without_data(line: str) -> str:
+    """Clean the message after a level such as `ERROR:`. A line without one, as from Redis, keeps its quoted values."""
+    if message_start := _MESSAGE.search(line):
+        return line[: message_start.end()] + _without_data(line[message_start.end() :])
+    return _without_quotation(line)
+
+
 def _without_quotation(message: str) -> str:
+    """Redact everything after words such as `statement: `."""
     return _DATA_FOLLOWS.sub(rf"\1{REDACTION_MARK}", message)
 
 
@@ -136,7 +146,10 @@ def _fields_without_data(record: dict[str, Any]) -> dict[str, Any]:
 
 
 def secrets_of(services: Services) -> Iterator[str]:
-    """Yield each line of the accounts' private files, and each value of those that are JSON, as headers are."""
+    """Yield the texts that `sanitize` must redact. `services` has our account for each kind of server, as files.
+
+    These are each line of the accounts' private files, and each value of those that are JSON, as headers are.
+    """
     secret_files = [
         (service, name) for service in services.values() for name in service.files if name not in service.settings
     ]

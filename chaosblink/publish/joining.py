@@ -95,7 +95,7 @@ def _read_alone(run: Path) -> Shard:
 
 
 def _keep_addresses(runs: list[Run], folder: Path) -> None:
-    """Note the values of each run whose servers were not those of the first."""
+    """Note each run's own platform file (its `values`) in the joined run.json, if it differs from the joined run's."""
     facts = run_facts.read_as_stored(folder)
     for run, shard in zip(runs, facts[SHARDS].values(), strict=True):
         if run.facts.get("values") != facts.get("values"):
@@ -104,10 +104,14 @@ def _keep_addresses(runs: list[Run], folder: Path) -> None:
 
 
 def _renumber(run: Path, highest: Counter[_Series]) -> None:
-    """Number a run's folders on from the `highest` numbers of the earlier runs, and update `highest`."""
+    """Number a run's folders on from the `highest` numbers of the earlier runs, and update `highest`.
+
+    If earlier runs have `kill/round-01` and `kill/round-02`, this run's `kill/round-01` becomes `kill/round-03`. The
+    numbers in the run's plan and in each round's round.json change with it.
+    """
     plan = plan_facts.read(run)
     offsets = highest.copy()
-    planned = [run / entry["folder"] for entry in plan["rounds"]]  # these keep their numbers even without a folder
+    planned = [run / entry["folder"] for entry in plan["rounds"]]  # a round that never ran still uses up its number
     folders = {*run.glob("*/*-*"), *planned}
     numbered = [(int(end), folder) for folder in folders if (end := folder.name.rpartition("-")[2]).isdigit()]
     for number, folder in sorted(numbered, reverse=True):  # from the last, so that no new name is still taken

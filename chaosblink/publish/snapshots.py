@@ -4,6 +4,10 @@
 
 A promise is a bound that the platform must keep, and its checker measures it in each round (repetition) of an
 experiment. A run's `facts` are its run.json. A rule is a check of the servers' settings before and after each fault.
+
+There are two ways in. `take_snapshot` gets what the report has already computed: each experiment's measured rounds
+(`ExperimentFigures`), and the first page (`Summary`) with a `FaultRow` for each experiment. `snapshot_of` needs only a
+run's folder. `flatten_json` turns nested JSON into pairs of a dotted key and a text, which are easy to compare.
 """
 
 from __future__ import annotations
@@ -75,10 +79,12 @@ def _figures_by_promise(
     """Return what each promise that was run has measured, by `experiment/promise`."""
     in_force = run_promises.promises_in_force(run.folder)
     with_replaced = [*in_force, *run_promises.replaced_promises(run.folder)]
-    sampled = {promise.id for promise in in_force if get_checker(promise.checker).sampled}  # runs are compared by these
+    # Two runs are compared by the figures of the `sampled` promises.
+    sampled = {promise.id for promise in in_force if get_checker(promise.checker).sampled}
     data_promises = {promise.id for promise in with_replaced if finds_data_damage(promise.checker)}
     outage_promises = {promise.id for promise in in_force if _measures_outage(promise.checker)}
-    # These experiments count requests that were held up as an outage. Earlier releases counted only failed ones.
+    # In these experiments, a request that hangs without failing counts as an outage. Earlier releases counted only
+    # failed ones. A figure's `outage_rule` says which definition it has; it is empty for the earlier one.
     counting_held = {
         each.name for each in experiments if any(one.recorded.rules.counts_held_requests for one in each.rounds)
     }
@@ -101,15 +107,15 @@ def _figures_by_promise(
 
 def _rule_statuses(experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
     """Return `fail` for each rule that failed both before and after a fault, and else `pass` if it ever held."""
-    held: set[str] = set()
+    ever_passed: set[str] = set()
     failed: set[str] = set()
     rounds = [one.recorded for experiment in experiments for one in experiment.rounds]
     for readiness in filter(None, (recorded.readiness for recorded in rounds)):
         before = {result.rule: result.status for result in readiness.before.rules}
         after = {result.rule: result.status for result in readiness.after.rules}
-        held |= {rule for rule in before if PASS in (before[rule], after.get(rule))}
+        ever_passed |= {rule for rule in before if PASS in (before[rule], after.get(rule))}
         failed |= {rule for rule in before if before[rule] == after.get(rule) == FAIL}
-    return {rule: FAIL if rule in failed else PASS for rule in sorted(held | failed)}
+    return {rule: FAIL if rule in failed else PASS for rule in sorted(ever_passed | failed)}
 
 
 def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
@@ -121,7 +127,8 @@ def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[s
         for name, value in flatten_json(one.recorded.settings.get("bounds")):
             if ".inputs." in name:
                 settings[name.replace(".inputs.", ".")] = value
-        # It also stores the timeouts that the failover had to wait for. Each depends on some settings.
+        # It also stores the timeouts that the failover had to wait for. Each names the `settings` that it depends on,
+        # and has the `values` of some. For the others, we keep its sentence (`says`), so that a change still shows.
         for wait in one.failover.waits:
             prefix = f"{one.failover.component}."
             settings |= {prefix + name: value for name, value in wait.values.items()}
@@ -158,7 +165,8 @@ def _median(values: Iterable[float | None]) -> float | None:
 def snapshot_of(folder: Path) -> Snapshot:
     """Return a run's snapshot without writing into its folder; that of a signed run must be the one that was signed.
 
-    It names its signer only if git's allowed signers have the key.
+    There are three cases: a signed run, one with a report (which has stored its snapshot as FIGURES), and one with only
+    its recordings. The snapshot names a signer only if they accepted the run, and git's allowed signers have their key.
     """
     if signature.is_signed(folder):
         statement = signature.verified_statement(folder)

@@ -2,6 +2,9 @@
 
 A round is one injection of the fault, and victims are the servers that it hit. A maintenance is the user's own command
 in place of a fault. A verdict is the result of one promise (an assertion) or test, and a path is one measuring client.
+
+`RoundFigures` are what the report has measured in one round. Its `recorded` is the round's raw recording: `settings` is
+round.json, and `t0` is the moment at which the fault took effect. The imported modules draw the tables and graphs.
 """
 
 from __future__ import annotations
@@ -30,16 +33,19 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Verdict]) -> T
     """Return the values of `experiment.html.j2`, in the order of the page; `verdicts` are those of the whole run."""
     rounds = experiment.rounds
     own_verdicts = [each for each in verdicts if each.experiment == experiment.name]
-    impact = impact_of(by_experiment(own_verdicts).get(experiment.name, []), rounds)
-    outages = service_outages(impact, rounds)
+    impact = impact_of(by_experiment(own_verdicts).get(experiment.name, []), rounds)  # what users would have noticed
+    outages = service_outages(impact, rounds)  # one for each round and service: writes, logins, each application
+    # An outage that never ended is worse than any other. The page shows the worst round in full.
     worst_outage = max(outages, key=lambda each: (each.outage.down_at_end, each.outage.ms), default=None)
     worst_round = worst_outage.round if worst_outage else max(rounds, key=RoundFigures.worst_ms, default=None)
+    maintenance = worst_round.maintenance if worst_round else None
+    without_users_tests = [each for each in own_verdicts if each.component != OWN_TESTS_LABEL]
     return {
         "anchor": html_id(experiment.name),
         "title": experiment.title,
-        "counts": verdict_counts([each for each in own_verdicts if each.component != OWN_TESTS_LABEL]),
+        "counts": verdict_counts(without_users_tests),
         "done": _what_was_done(experiment),
-        "maintenance": worst_round and worst_round.maintenance,
+        "maintenance": maintenance,
         "problems": [f"{figures.name}: {problem}" for figures in rounds for problem in _problems(figures)],
         "graph": chart_rounds.outages_graph(outages),
         "stages": tables.triggers_table(rounds),
@@ -66,7 +72,7 @@ def _problems(figures: RoundFigures) -> Iterator[str]:
     """Yield what is missing from a round, or does not count."""
     if figures.missing:
         yield f"{', '.join(figures.missing)}."
-    if figures.false_starts:
+    if figures.false_starts:  # why earlier starts of this round ended before their fault
         yield f"started again: {'; '.join(figures.false_starts)}."
     if why := figures.recorded.settings.get("ended_early") or _why_stopped(figures.journal):
         yield f"ended early: {why}."
@@ -102,7 +108,7 @@ def _last_line(exception: Any) -> str:
 
 def _round_in_full(figures: RoundFigures) -> TemplateValues:
     """Read a round's recordings again, and draw them over time. Without a t0, there are no graphs."""
-    recorded = since_first_success(load(figures.recorded.folder))
+    recorded = since_first_success(load(figures.recorded.folder))  # without the clients' failures at their start-up
     values = {"round": figures.name, "errors": figures.errors, "redundant": figures.redundant_ms is not None}
     if (axis := time_axis_of(recorded, figures.redundant_ms)) is None:
         return values | {"graphs": []}

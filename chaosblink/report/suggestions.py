@@ -69,6 +69,7 @@ def suggest_acceptances(outcome: Outcome) -> list[Suggestion]:
     grounds = outcome.grounds
     failing = outcome.failing_promises
     known_lines = known_failure_lines(outcome)
+    # A verdict's `key` is `experiment/promise`. A failure without a line for `--known` is never offered.
     acceptable = [each for each in failing if each.key in known_lines]
 
     # Accept as much as possible in the platform file. `settled` has the keys of those failures.
@@ -87,7 +88,7 @@ def suggest_acceptances(outcome: Outcome) -> list[Suggestion]:
     if others := [line for key, line in known_lines.items() if key not in settled]:
         offers.append(Suggestion(_HOW_TO_USE_KNOWN, others))
     remaining = [each.key.lstrip("/") for each in failing if each.key not in known_lines]
-    remaining += [each.id for each in grounds.failures]  # those of the run as a whole
+    remaining += [each.id for each in grounds.failures]  # failures of the run as a whole, which no promise covers
     if offers and remaining:
         checks = "check" if len(remaining) == 1 else "checks"
         offers.append(Suggestion(f"The run would still fail the {checks} {join_names(remaining)}. {_NOT_OFFERED}", []))
@@ -118,7 +119,7 @@ def _ceiling_limits_harm(verdict: Verdict, checked_by: str | None) -> bool:
 
 
 def _known_line(verdict: Verdict, day: date) -> str:
-    """Return the failure's entry as one line of YAML."""
+    """Return the failure's entry as one line of YAML. `day` is the date from which its expiry counts."""
     needs_no_quotes = re.fullmatch(r"\w[\w./-]*", verdict.key)
     promise = verdict.key if needs_no_quotes else json.dumps(verdict.key, ensure_ascii=False)
     rest = f"until: {day + _EXPIRES_AFTER}, reason: Seen on {day}"
@@ -128,7 +129,10 @@ def _known_line(verdict: Verdict, day: date) -> str:
 
 
 def _suggested_ceiling(verdict: Verdict) -> str:
-    """Return a ceiling with room for variation; empty if no figure measures the harm."""
+    """Return a ceiling with room for variation; empty if no figure measures the harm.
+
+    For example, an outage of 7.2 s gives `15s`, 4 failed logins give `8`, and 2 leader changes give `2`.
+    """
     if (worst := worst_figure(verdict)) is None:
         return ""
     if harm := verdict.measured.harm:
@@ -170,10 +174,13 @@ def _may_lose_settings(failures: list[Verdict], grounds: Grounds) -> tuple[dict[
 
 
 def _may_lose_location(verdict: Verdict, promise: Promise) -> _Location | None:
-    """Return where a `may_lose` would replace this promise with one that bounds the loss; None if nowhere."""
-    store = (
-        verdict.measured.harm.may_lose if verdict.measured.harm else ""
-    )  # the database or application that lost writes
+    """Return where a `may_lose` would replace this promise with one that bounds the loss; None if nowhere.
+
+    The platform file takes it in three places: under `paths` for one of the user's applications, in a database's own
+    section, and under `experiments` for the database that one experiment attacks.
+    """
+    harm = verdict.measured.harm
+    store = harm.may_lose if harm else ""  # the name of the database or application that lost writes
     is_maintenance = verdict.experiment == "watched-maintenance"  # the user's own command in place of a fault
     follows_platform_file = is_maintenance or promise.source == "the platform file"
     is_storm = verdict.experiment.endswith("storm")  # many faults in a row

@@ -32,6 +32,7 @@ def recording_redundancy(
     """
     component = experiment.component
     is_users_own = experiment.has_file and not experiment.storm_s  # built-in ones are generated, and have no file
+    # The limit comes from the user's platform file, so that file must have an entry (a part) for the component.
     if not (isinstance(target, FileTarget) and is_users_own and component in target.parts and experiment.sees_recovery):
         yield
         return
@@ -56,7 +57,7 @@ class _RedundancyPoller:
     def __init__(self, servers: components.Server, timeline: Tail, add_event: Callable[..., None]) -> None:
         self._servers = servers
         self._timeline = timeline
-        self._mark = add_event
+        self._add_event = add_event
         self.awaits_redundancy = False
         """Whether the last fault was undone, and the servers have not been redundant since."""
 
@@ -68,5 +69,5 @@ class _RedundancyPoller:
                 self.awaits_redundancy = event["data"]["event"] == "reverted"
         if self.awaits_redundancy:
             answer = self._servers.redundant()
-            self._mark("redundant", component=self._servers.name, redundant=answer.ok, why=answer.why)
+            self._add_event("redundant", component=self._servers.name, redundant=answer.ok, why=answer.why)
             self.awaits_redundancy = not answer.ok

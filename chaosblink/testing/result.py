@@ -78,7 +78,7 @@ class Result:
     def keeps(self, promise: str) -> None:
         """Fail the test unless a promise was kept in every round."""
         row = self._row(promise)
-        if row["verdict"] == "not timed" or row["ignored"]:
+        if row["verdict"] == "not timed" or row["ignored"]:  # `ignored`: --slow-machine has let it pass
             self._not_timed(row["why"])
         if row["verdict"] == "not run":
             pytest.skip(row["why"])
@@ -123,8 +123,9 @@ class Result:
 
     def __str__(self) -> str:
         """Say where the seconds went, which promises were not kept, and how to see more."""
-        again = self._content["reproduce"]
-        lines = [self._content["explanation"], f"report: {self.report}", again and f"repeat it with: {again}"]
+        lines = [self._content["explanation"], f"report: {self.report}"]
+        if command := self._content["reproduce"]:
+            lines.append(f"repeat it with: {command}")
         return "\n".join(filter(None, lines))
 
     def check_fault(self) -> None:

@@ -3,6 +3,11 @@
 An agent is our privileged pod on each Kubernetes node, which injects faults when a run asks for them over HTTPS. A
 victim that must stay down is held: the target's `stop` keeps the kubelet from starting its next container, and `start`
 allows that again.
+
+A fault acts through *verbs*, such as kill or freeze. `LocalVerbs` has them for processes on this machine, and `_InPods`
+overrides the steps that differ in a pod. The engine calls `just_before` ahead of the hit, `_keep_down` after a kill,
+`end_hold` to let the victims return, and `_residue_of` to check an undo. The target is the agent's `Node`, an instance
+is one server, and a fault's `leaves` are the states that it must undo, such as a partition.
 """
 
 from __future__ import annotations

@@ -4,6 +4,9 @@ An operation is bad if it fails or exceeds its time limit. t0 is the moment at w
 recovered once it has had a window: about 50 good operations in a row. A prober is a client that starts
 operations at a fixed rate, without waiting for earlier ones. Other clients wait for each answer.
 
+The main function is `failures_after`. For example, a prober fails from t0 until 4 s, and again from 20 s to 21 s. Its
+`recovery_ms` is then about 4000, it has two `spans`, and its `unsteady_ms` is about 5000.
+
 This is not the outage, which `outage` measures: a client may be served between its failures, or be held without any.
 """
 
@@ -33,6 +36,7 @@ class Failures:
     """When its first window began; 0 if nothing was bad until then. Only a lower bound unless it has `recovered`."""
     recovered_at: int | None = None
     down_at_end: bool = False
+    """Whether its last operation was bad. That can be so although it had `recovered` earlier."""
     why: str = ""
     """Why it has not recovered, or is down at the end."""
     spans: tuple[tuple[float, float], ...] = ()
@@ -87,7 +91,7 @@ def client_label(client: Client, request: str) -> str:
 def errors_as_suffix(operations: Iterable[Operation]) -> str:
     """Return the commonest reasons of bad operations, as the end of a sentence."""
     reasons = ", ".join(each.worded(plain=False) for each in group_errors(operations))
-    return reasons and f": {reasons}"
+    return f": {reasons}" if reasons else ""
 
 
 def _failures_of_prober(client: Client, t0: int) -> Failures:
@@ -125,7 +129,7 @@ def _failures_of_prober(client: Client, t0: int) -> Failures:
 
 def _first_recovery(operations: list[Operation]) -> int | None:
     """Return the first answer (ns) of the first series of successes that fills a window; None if no series does."""
-    all_series = split_by_outcome(operations)
+    all_series = split_by_outcome(operations)  # runs of good operations and runs of bad ones, in turn
     # A series lasts until the next one begins. The last series lasts until its own last operation begins.
     for series, following in pairwise([*all_series, operations[-1:]]):
         if series[0].outcome == "ok" and fills_a_window(len(series), following[0].start - series[0].start):
@@ -147,7 +151,7 @@ def _bad_spans_of_prober(operations: Sequence[Operation]) -> list[Span]:
     Queued operations end late, so that these times can overlap; overlapping ones count as one.
     """
     spans: list[Span] = []
-    next_success = None
+    next_success = None  # the earliest good answer among the later series, which is why we walk backwards
     for series in reversed(split_by_outcome(operations)):
         if series[0].outcome == "ok":
             first_answer = min(op.end for op in series)

@@ -1,10 +1,14 @@
 """Works out which server of a replicated database (a store) led when, and whether two led at once.
 
-The checkers of failovers and split brains start with `leadership_of`. The evidence is the acknowledged writes, and the
-`role` events of our observer, which keeps asking each server for its role. The role is empty if no reply came.
+The checkers of failovers and split brains start with `leadership_of`, which takes the recording of one injection of a
+fault (a `Round`). There are two kinds of evidence that a server led: it has acknowledged a write, or it has said so to
+our observer. The observer keeps asking each server for its role, and records each *answer* as a `role` event. The role
+is empty if no reply came, and `down` is set if the server was known to be down.
 
-A `Term` is one server's time as leader. It had certainly begun at `since`, and had certainly not ended at `led_until`.
-Only such certain times count, so that an overlap is never an artefact of slow answers. All times are in ns.
+A `Term` is one server's time as leader. It ends only when the server says that it follows. Each piece of its `evidence`
+was true at some moment between a request's `start` and its `end`. If writes ran from 10 to 12 and from 20 to 23, the
+term had certainly begun by 12 (`since`), and had certainly not ended at 20 (`led_until`). Only such certain times
+count, so that an overlap is never an artefact of slow answers. All times are in ns.
 """
 
 from __future__ import annotations
@@ -42,7 +46,11 @@ class StoreLeadership:
         writes: Collection[Operation],
         read_application_writes: Callable[[], dict[Operation, bool]],
     ) -> None:
-        """`read_application_writes` is `_application_writes` for this round. It is slow, and only overlaps need it."""
+        """Build the terms from the observer's `roles` and from all `writes` to the store, whatever their outcome.
+
+        `read_application_writes` returns the writes that the user's applications acknowledged, and whether each is
+        lost. It is slow, so it is called only if two terms overlap.
+        """
         self.store = store
         self._read_application_writes = read_application_writes
         self._refused_writes = [op for op in writes if op.outcome == "fail" and op.server]
@@ -74,6 +82,7 @@ class StoreLeadership:
 
     def leader_at(self, moment: int) -> Term | None:
         """Return the term of the last server that claimed to lead by `moment` (ns)."""
+        # A term's `claims` are the answers in which its server said that it leads.
         claims = [(claim.end, term) for term in self.observed_terms for claim in term.claims if claim.end <= moment]
         _, latest = max(claims, key=itemgetter(0), default=(0, None))
         return latest
@@ -130,7 +139,8 @@ class StoreLeadership:
             return False
         # Unless one of these holds, the old leader may have returned only after the new term had ended.
         old_kept_claiming = self.says_it_leads(old.server, new.since)
-        old_led_within_new_term = old.after(new.since).since < new.led_until
+        rest_of_old_term = old.after(new.since)
+        old_led_within_new_term = rest_of_old_term.since < new.led_until
         return old_kept_claiming or old_led_within_new_term or self.lasts_to_end(new)
 
     def _period_of(self, old: Term, new: Term) -> TwoLeaderPeriod:
@@ -138,7 +148,9 @@ class StoreLeadership:
         start = self._start_of_overlap(old, new)
         end = max(start, self._end_of_first_to_end(old, new))
         to_the_end = self.lasts_to_end(old) and self.lasts_to_end(new)
-        old_writes = [op for op in old.after(new.since).writes if op.start <= end]
+        rest_of_old_term = old.after(new.since)
+        old_writes = [op for op in rest_of_old_term.writes if op.start <= end]
+        # If the old leader took writes and later stopped, count the new leader's only while the old one certainly led.
         old_surely_led_until = old.led_until if old_writes and not to_the_end else end
         is_lost_by_write = {
             op: is_lost
@@ -159,14 +171,22 @@ class StoreLeadership:
         )
 
     def _start_of_overlap(self, old: Term, new: Term) -> int:
-        """Return when the new term began or, if the old leader was away then, when that was next seen to lead."""
+        """Return when both began to lead.
+
+        If the old leader claimed to lead throughout, that is the start of the new term. If it was silent or down then,
+        it is the first evidence that it led again.
+        """
         seen_again_at = min(piece.end for piece in old.evidence if piece.end > new.since)
         answers_meanwhile = [each for each in self.answers[old.server] if new.since < each.at < seen_again_at]
         was_down = any(each.data.get("down") for each in answers_meanwhile)
-        return new.since if self.says_it_leads(old.server, new.since) and not was_down else seen_again_at
+        led_throughout = self.says_it_leads(old.server, new.since) and not was_down
+        return new.since if led_throughout else seen_again_at
 
     def _end_of_first_to_end(self, old: Term, new: Term) -> int:
-        """Return the end of whichever term ended first."""
+        """Return the end of whichever term ended first.
+
+        The observer records an unchanged answer only once a second, so an answer holds `until` the next recorded query.
+        """
         old_end = max(piece.until for piece in old.evidence)
         new_end = max(piece.until for piece in new.evidence)
         return old_end if self.lasts_to_end(new) else min(old_end, new_end)
@@ -182,7 +202,11 @@ def roles_by_store(recorded: Round) -> dict[str, list[Event]]:
 
 
 def _store_of_server(recorded: Round, role: Event) -> str:
-    """Return the store of a role event. The component SHARDED_STORE is sharded, and each set (shard) is a store."""
+    """Return the store of a role event. Usually that is the server's component (its kind), such as `postgresql`.
+
+    Only SHARDED_STORE has several sets (shards), and each is a store, such as `redis-1`. The server's name tells its
+    set, unless the platform has only one.
+    """
     component = str(role.data.get("component"))
     if component != SHARDED_STORE:
         return component
@@ -204,7 +228,7 @@ def leadership_of(recorded: Round, store: str = "") -> StoreLeadership:
     known_servers = {event.data.get(key) for event in roles for key in ("instance", "identity")}
     stock_writes = [
         recorded.with_path_for_loss(op)
-        for op in recorded.applications
+        for op in recorded.applications  # the stock clients' writes, not those of the user's applications
         if op.server in known_servers and store_of(op.path) == store
     ]
     plain_path = f"{store}/{PATIENT_PLAIN}"

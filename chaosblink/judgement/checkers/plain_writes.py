@@ -1,7 +1,8 @@
-"""Bounds the loss of plain writes in a round whose other promises are about writes that a replica confirmed.
+"""Checks that a failover loses only those plain writes that were in flight close to the fault.
 
-A confirmed write waits until a replica has it, and a plain write does not. A failover may lose plain writes, but only
-those that were in flight.
+A confirmed write waits until a replica has it, as with Redis's `WAIT`, and other checkers demand that none is lost. A
+plain write does not wait, so some loss is expected. This checker judges one round, the recording of one fault. At its
+end, we read from each server which writes it holds (the final reads).
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool
     if not plain:  # the round does not tell the two kinds apart, so every write counts
         plain = acknowledged
     server_copies = compare_with_final_reads(written, recorded.final_reads, store)
+    # Each copy is one server's content. It lists the acknowledged writes that it lacks, the plain ones apart.
     missing_somewhere = {each for copy in server_copies for each in (*copy.lost, *copy.lost_plain)}
     lost = {op.id for op in plain} & missing_somewhere
 
@@ -39,7 +41,7 @@ def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool
     if farthest_ms > bound:
         fact = Fact(What.PLAIN_LOST, count=len(lost), of=len(plain), ms=farthest_ms, limit_ms=bound)
         return Finding.of("fail", farthest_ms, fact)
-    # `copies` says how many servers of each component must be read.
+    # A pass needs enough final reads. `copies` says how many servers of each kind must have been read.
     if gaps := gaps_in_final_reads(recorded, store, copies):
         return unknown("; ".join(gaps))
     if not lost:
@@ -48,7 +50,7 @@ def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool
 
 
 def ms_to_nearest(write: Operation, moments: list[int]) -> float:
-    """Return how far a write was from the nearest of these moments.
+    """Return how far (ms) a write was from the nearest of these moments; 0 if it was in flight at one.
 
     Its whole span counts, because a frozen leader answers its waiting writes only when it thaws.
     """

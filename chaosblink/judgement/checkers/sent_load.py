@@ -4,7 +4,11 @@ Locust's simulated people arrive at a rate, and each makes one *visit* of severa
 itself held back, by failing or answering slowly, do not count as missing.
 
 `recorded.arrivals` has one record for each visit, from `due` to `end`. Its outcome is `behind` if Locust was too busy
-to start it, and `crowded` if too many other people were waiting.
+to start it, and `crowded` if too many other people were waiting. It has several `tries` if the person had to try again.
+`recorded` is the recording of one fault, and its client LOCUST_PATH has the single requests. Times are in ns.
+
+The two public functions each return a sentence for the user, or "" if all is well. `describe_load_shortfall` finds too
+little load, and `describe_missing_arrivals` finds a hole in the record of the visits.
 """
 
 from __future__ import annotations
@@ -54,6 +58,7 @@ def describe_missing_arrivals(recorded: Round) -> str:
     due_times = sorted(each.due for each in recorded.arrivals)
     usual_gap = median([later - earlier for earlier, later in pairwise(due_times)] or [0])
     slowest_visit = max((each.end - each.due for each in recorded.arrivals if each.tries == 1), default=0)
+    # A hole is normal up to one visit's length, plus the usual gap between two people or the slowest visit.
     tolerated_ns = VISIT_NS + max(usual_gap, min(slowest_visit, VISIT_NS))
     longest_ns = _longest_time_without_visits(recorded, send_times)
     if longest_ns <= tolerated_ns:

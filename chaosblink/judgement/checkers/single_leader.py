@@ -1,8 +1,11 @@
 """Checks that a replaced leader acknowledges no write once its successor has acknowledged one (split brain).
 
-It judges one round, whose fault hit some servers (the victims) at t0. A `Term` is one server's time as leader. Its
-`confirmed_writes` leave out the plain ones, which do not wait for a replica. A patient writer (`recorded.patient`) has
-no deadline, and so stays with the old leader during a failover, where it can provoke a split brain.
+It judges one round: the recording of one fault, which hit some servers (the victims) at t0. `leadership_of` works out
+from the recording which server led when. Its `writes` are the acknowledged ones, and each of its `terms` is one
+server's time as leader. A term's `confirmed_writes` leave out the plain ones, which we send without Redis's `WAIT`.
+
+A pass also needs evidence that a client could have noticed two leaders. A patient writer (`recorded.patient`) gives it:
+it has no deadline, and so stays with the old leader during a failover.
 """
 
 from __future__ import annotations
@@ -59,8 +62,10 @@ def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
     Plain writes do not count if the round also has confirmed ones, because a thawed master acknowledges and loses them.
     """
     finding = judge_single_leader(recorded, leadership_of(recorded), bound, may_return=changes > 1)
-    idle = describe_idle_patient_paths(recorded, recorded.store)
-    return unknown("; ".join(idle)) if idle and finding.verdict == "pass" else finding
+    about_idle_patient_writers = describe_idle_patient_paths(recorded, recorded.store)
+    if about_idle_patient_writers and finding.verdict == "pass":  # without their writes, a pass proves too little
+        return unknown("; ".join(about_idle_patient_writers))
+    return finding
 
 
 def judge_single_leader(recorded: Round, leadership: StoreLeadership, bound: float, may_return: bool) -> Finding:
@@ -72,7 +77,8 @@ def judge_single_leader(recorded: Round, leadership: StoreLeadership, bound: flo
         return Finding("fail", late_count, "; ".join(map(str, shown)), facts=[each.fact for each in shown])
     if gap := next(_gaps_in_evidence(recorded, leadership), ""):
         return unknown(gap)
-    leaders = [server for server, _ in groupby(term.server for term in leadership.terms if term.confirmed_writes)]
+    servers_with_writes = (term.server for term in leadership.terms if term.confirmed_writes)
+    leaders = [server for server, _ in groupby(servers_with_writes)]  # without immediate repeats
     acknowledged = sum(len(term.confirmed_writes) for term in leadership.terms)
     parts = [
         f"{acknowledged} writes acknowledged; leaders in order: {join_names(leaders)}",
@@ -90,13 +96,17 @@ def _gaps_in_evidence(recorded: Round, leadership: StoreLeadership) -> Iterator[
     if not any(op.start > (recorded.t0 or 0) for op in leadership.writes):
         yield f"no write to {leadership.store} was acknowledged after the fault"
     has_patient_writer = any(store_of(op.path) == leadership.store for op in recorded.patient)
+    # In each of these periods, the servers `old` and `new` both led. `old_writes` are those that `old` acknowledged.
     for period in leadership.two_leader_periods:
+        # The user's applications lost writes, although we saw the old leader take none.
         if period.lost_application_writes and not period.old_writes:
             yield f"{period.old} may have accepted writes that we did not see: {period}"
         confirmed_by_old = [op for op in period.old_writes if not skips_replica_wait(op)]
-        if confirmed_by_old and not leadership.refused_after(period.new, confirmed_by_old[-1].end):
-            yield f"{period}; we do not know whether both would accept writes at once"
-        elif not confirmed_by_old and not has_patient_writer:
+        if confirmed_by_old:
+            # The old leader took writes, so we need proof that the new one did not yet: a write that it refused.
+            if not leadership.refused_after(period.new, confirmed_by_old[-1].end):
+                yield f"{period}; we do not know whether both would accept writes at once"
+        elif not has_patient_writer:  # the old leader took none, but perhaps only because no client tried it
             yield f"{period}; no client stayed with {period.old} to try it"
     if why := leadership.why_final_roles_unknown(recorded.settings.get("victims", [])):
         yield why
@@ -113,7 +123,8 @@ def _find_late_writes(terms: list[Term], may_return: bool) -> list[LateWrites]:
     for old, new in combinations(in_order, 2):
         first_of_new = first_writes[new]
         last_of_new = new.confirmed_writes[-1]
-        late = old.after(first_of_new.end).confirmed_writes
+        rest_of_old_term = old.after(first_of_new.end)
+        late = rest_of_old_term.confirmed_writes
         if may_return:
             late = [op for op in late if op.end < last_of_new.start]
         if late and old.server != new.server:

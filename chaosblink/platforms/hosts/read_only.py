@@ -27,9 +27,10 @@ class _ReadOnly(HostsTarget):
 
     def _locate_as_json(self, name: str) -> dict[str, Any]:
         """Find a machine in ssh's configuration without a login, so that a dead one is a finding and no delay."""
-        component, server = self.servers[name]
-        if not isinstance(server, Machine):
+        component, server = self.servers[name]  # the component is its kind, such as `redis`
+        if not isinstance(server, Machine):  # a container or a local process
             return super()._locate_as_json(name)
+        # The address that the platform file gives for it wins over that of its ssh host.
         address, port = server.written_address(MACHINES) or (resolve_host(server.host.hostname()), server.entry["port"])
         instance = Instance(
             name,
@@ -67,7 +68,7 @@ class _Discovered(_ReadOnly):
 @contextmanager
 def open_read_only(file: Path | None, parts: Parts, private: Path) -> Iterator[HostsTarget]:
     """Yield the servers as a target, whose secrets go into the `private` folder. Discovered ones have no `file`."""
-    # Only a container engine may need root for reading.
+    # Turn `sudo` off in each entry, as the user has `written` it. Only a container engine may need root for reading.
     without_sudo = {
         component: part.written | {"sudo": False} for component, part in parts.items() if part.place != CONTAINERS
     }
@@ -75,7 +76,7 @@ def open_read_only(file: Path | None, parts: Parts, private: Path) -> Iterator[H
         target_class = _ReadOnly if file else _Discovered
         target = target_class.from_file(file or private, Parts(parts.content | without_sudo))
         target.keep_secrets_in(private)
-        drop_network_variables()
+        drop_network_variables()  # such as the user's `https_proxy`, which would send our clients elsewhere
         yield target
     finally:
         disconnect_all()

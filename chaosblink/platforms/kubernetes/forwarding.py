@@ -22,7 +22,10 @@ from chaosblink.platforms.kubernetes.listing import Member
 
 LOOPBACK = "127.0.0.1"
 PROTOCOL = {"sec-websocket-protocol": "v4.channel.k8s.io"}
-"""Each message begins with a byte that names its channel. We send on channel 0."""
+"""Each message begins with a byte that names its channel. We always send on channel 0.
+
+With `portforward`, the server's data comes on channel 0 and errors on 1. With `exec`, its data comes on 1 (stdout).
+"""
 RELAY = 'exec 3<>"/dev/tcp/$0/$1" || exit; cat <&0 >&3 & cat <&3 & wait -n; kill $(jobs -p); wait'
 """A bash script that connects its input and output to the address $0 and the port $1.
 
@@ -47,7 +50,7 @@ class Tunnel:
     """
 
     def __init__(self, api: Api, member: Member, port: int, idle_s: float = 0) -> None:
-        """`idle_s` replaces IDLE_S, for requests that take longer."""
+        """Listen for connections to a `port` of the pod of `member`. `idle_s` replaces IDLE_S, for slower requests."""
         self._api = api
         self._headers = api.credentials() | PROTOCOL
         self._idle_s = idle_s or IDLE_S
@@ -75,7 +78,10 @@ class Tunnel:
                 self._spare_relays += filter(None, (self._open_stream("exec") for _ in range(SPARE_RELAYS)))
 
     def _port_forwarding_works(self) -> bool:
-        """Return whether port forwarding reaches the server, which must listen on the pod's loopback for that."""
+        """Return whether port forwarding reaches the server, which must listen on the pod's loopback for that.
+
+        We connect and send nothing. A server then speaks first, or waits. Without one, the API reports an error.
+        """
         if not (stream := self._open_stream("portforward")):
             return False
         try:
@@ -125,7 +131,7 @@ class Tunnel:
             ways = [self.working_way] if self.working_way else list(self._query_by_way)
             for way in ways:
                 try:
-                    stream = self._spare_relays.pop()
+                    stream = self._spare_relays.pop()  # there are spare relays only if `exec` is the only way left
                 except IndexError:
                     stream = self._open_stream(way)
                 if not stream:
@@ -137,9 +143,10 @@ class Tunnel:
                     _close_stream(stream)
 
     def _copy_both_ways(self, client: socket.socket, stream: Any, way: str, client_bytes: bytearray) -> bool:
-        """Copy in both directions; return False if the pod's side ends before the server has answered.
+        """Copy in both directions until one side ends, and return whether we are done with this client.
 
-        `client_bytes` collects the client's bytes, so that another way can send them again.
+        We are not if the pod's side ends before the server has answered. The caller then tries the next way, which
+        sends again what `client_bytes` has collected.
         """
         if way == "portforward":
             output_channel = 0
@@ -156,10 +163,7 @@ class Tunnel:
             if client_bytes:
                 stream.send_binary(b"\0" + client_bytes)
             while True:
-                if _has_buffered_data(stream):
-                    ready = [stream.sock]
-                else:
-                    ready = [key.fileobj for key, _ in selector.select(self._idle_s)]
+                ready = self._wait_for_data(selector, stream)
                 if not ready:  # both sides are idle
                     return True
                 only_client_has_data = stream.sock not in ready
@@ -185,6 +189,12 @@ class Tunnel:
                 else:  # an error, or the end of the command
                     break
         return answered
+
+    def _wait_for_data(self, selector: DefaultSelector, stream: Any) -> list[Any]:
+        """Return the sockets that have data to read; none if both sides stay idle for too long."""
+        if _has_buffered_data(stream):
+            return [stream.sock]
+        return [key.fileobj for key, _ in selector.select(self._idle_s)]
 
 
 def _has_buffered_data(stream: Any) -> bool:

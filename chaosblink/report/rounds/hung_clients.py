@@ -3,6 +3,8 @@
 These are stock clients: libraries with their default settings, whose operations are in `recorded.applications`. A round
 (`recorded`) is one injection of a fault. Its `Failover` has moments in ms after the fault; all others are in ns.
 A client is named by its path, which consists of its store (the database) and its kind, as in `postgresql/fresh`.
+
+The report calls `advice_for_hung_clients` for a round. `failover.traits` say how the fault affects the server it hits.
 """
 
 from __future__ import annotations
@@ -40,12 +42,16 @@ def _clients_hung_by_power_loss(recorded: Round) -> Iterator[str]:
 
 
 def _hung_while_others_wrote(recorded: Round, write: Operation) -> bool:
-    """Return whether a write kept waiting, under the fault, for _STUCK_MS after a later one had succeeded."""
+    """Return whether a write kept waiting, under the fault, for _STUCK_MS after a later one had succeeded.
+
+    If it waited from 0 s to 30 s, we look for a write to the same store that began later, and succeeded between 20 s
+    and 25 s. An earlier success would not show that the store still worked near the end of the wait.
+    """
     stuck_ns = _STUCK_MS * 1e6
     if write.end - write.start <= stuck_ns:
         return False
     waited_from = max(write.start, recorded.fault_at)
-    waited_until = min(write.end, recorded.reverted_at or write.end)
+    waited_until = min(write.end, recorded.reverted_at or write.end)  # `reverted_at` is the end of the fault
     latest_end = waited_until - stuck_ns
     earliest_end = latest_end - stuck_ns
     successes = (op for op in recorded.all_writes if op.outcome == "ok" and store_of(op.path) == store_of(write.path))
@@ -53,12 +59,17 @@ def _hung_while_others_wrote(recorded: Round, write: Operation) -> bool:
 
 
 def _clients_hung_on_old_leader(recorded: Round, failover: Failover) -> Iterator[str]:
-    """Name the stock clients whose write began before the failover, and hung for as long as the old leader did."""
+    """Name the stock clients whose write began before the failover, and hung for as long as the old leader did.
+
+    This needs three moments: a new leader appears (`leader_ms`), new connections reach it (`new_connections_ms`), and
+    we end the fault (`undone_ms`). Each is None if it did not happen.
+    """
     if failover.leader_ms is None or failover.new_connections_ms is None or failover.undone_ms is None:
         return
     if failover.undone_ms - failover.new_connections_ms < _STUCK_MS:  # too short to tell a hung client from a late one
         return
-    if not failover.leader_was_hit or failover.old_leader_led_again or not failover.traits.hangs:
+    was_replaced = failover.leader_was_hit and not failover.old_leader_led_again
+    if not was_replaced or not failover.traits.hangs:  # `hangs`: it lives on, but does not answer on its connections
         return
     began_before = recorded.fault_at + min(failover.leader_ms, _STUCK_MS) * 1e6
     fault_end = recorded.fault_at + failover.undone_ms * 1e6

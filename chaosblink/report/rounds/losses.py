@@ -45,28 +45,36 @@ def losses_of(recorded: Round) -> list[Loss]:
     lost_by_store = dict(_lost_writes(recorded))
     if not lost_by_store:
         return []
-    hit_stores = stores_with_victims(recorded)
-    leadership_by_component = {component: leadership_of(recorded, store) for store, component in hit_stores.items()}
-    losses = []
-    for store, writes in lost_by_store.items():
-        is_application = store.startswith(USER_PATH_PREFIX)  # which may keep its data in any of the stores
-        about_old_leader: list[str] = []
-        unreplicated = set()
-        for component, leadership in leadership_by_component.items():
-            if is_application or store == leadership.store:
-                about_old_leader += _describe_old_leaders_return(recorded, leadership, writes)
-                store_lost = lost_by_store.get(leadership.store, [])
-                if _were_lost_with_victim(recorded, leadership, writes, store_lost):
-                    unreplicated.add(component)
-        losses.append(
-            Loss(
-                store=store,
-                sentence=" ".join([_describe_time_of_day(recorded, store, writes), *about_old_leader]),
-                unreplicated=frozenset(unreplicated),
-                story=" ".join([_describe_who_acknowledged(recorded, store, writes), *about_old_leader]),
-            )
-        )
-    return losses
+    # A component is a kind of server, such as `redis`, whose stores may be `redis-1` and `redis-2`.
+    component_by_hit_store = stores_with_victims(recorded)
+    hit_leaderships = {component: leadership_of(recorded, store) for store, component in component_by_hit_store.items()}
+    return [_loss_of_store(recorded, store, lost_by_store, hit_leaderships) for store in lost_by_store]
+
+
+def _loss_of_store(
+    recorded: Round, store: str, lost_by_store: dict[str, list[Operation]], hit_leaderships: dict[str, StoreLeadership]
+) -> Loss:
+    """Describe one store's loss. `hit_leaderships` has the stores that the fault hit, by their component.
+
+    A database's loss can be explained only by its own failover. An application may keep its data in any database, so we
+    try each one that was hit.
+    """
+    writes = lost_by_store[store]
+    is_application = store.startswith(USER_PATH_PREFIX)
+    about_old_leader: list[str] = []
+    unreplicated = set()
+    for component, leadership in hit_leaderships.items():
+        if is_application or store == leadership.store:
+            about_old_leader += _describe_old_leaders_return(recorded, leadership, writes)
+            store_lost = lost_by_store.get(leadership.store, [])
+            if _were_lost_with_victim(recorded, leadership, writes, store_lost):
+                unreplicated.add(component)
+    return Loss(
+        store=store,
+        sentence=" ".join([_describe_time_of_day(recorded, store, writes), *about_old_leader]),
+        unreplicated=frozenset(unreplicated),
+        story=" ".join([_describe_who_acknowledged(recorded, store, writes), *about_old_leader]),
+    )
 
 
 def _lost_writes(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:
@@ -124,13 +132,15 @@ def _describe_span(first_s: float, last_s: float) -> str:
 def _describe_old_leaders_return(
     recorded: Round, leadership: StoreLeadership, writes: list[Operation]
 ) -> Iterator[str]:
-    """Yield a sentence for the writes that were lost because the old leader came back."""
+    """Yield a sentence for the writes that were lost because the old leader came back, in either of two ways."""
     if (old := leadership.leader_at(recorded.fault_at)) is None:
         return
+    # 1. It led beside its successor, and its own writes from that time were lost.
     start, end = _split_brain_after_return(recorded, leadership)
     old_or_unknown = (old.server, "")
     if late := sum(start <= op.end <= end and _acknowledged_by(leadership, op) in old_or_unknown for op in writes):
         yield f"{late:,} of them came after {old.server} had returned as a leader, beside its successor."
+    # 2. It was the only leader in the end, and its successor's writes were lost.
     final_leaders = {term.server for term in leadership.observed_terms if leadership.lasts_to_end(term)}
     if final_leaders == {old.server}:
         for server in sorted(leadership.answers.keys() - {old.server}):  # every other server of the store
@@ -179,6 +189,7 @@ def _were_lost_with_victim(
     ]
     if not unreplicated_at:
         return False
+    # The victim acknowledged the store's unreplicated writes in this span. Count how many of `writes` fall into it.
     start = min(unreplicated_at) - _NEAR_NS
     end = max(unreplicated_at) + _NEAR_NS
     matching = sum(start <= op.end <= end and _acknowledged_by(leadership, op) in victim_or_unknown for op in writes)

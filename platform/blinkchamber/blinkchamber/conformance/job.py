@@ -61,6 +61,7 @@ def run_conformance(
     if workers is None:
         workers = DEFAULT_WORKERS
     if cluster := cluster_life.selected_cluster(name):
+        # Run the same command in a pod, which returns its exit code and the folders with its results.
         command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
         if confirm:
             command.append("--confirm")
@@ -71,8 +72,9 @@ def run_conformance(
             if into and (folder / CONFORMANCE).exists():
                 suite_results.store(into, suite_results.read_verdicts(folder / CONFORMANCE))
                 click.echo(f"report: {judge_and_report(into)}")
-                exit_code = exit_code or decide(into).code
+                exit_code = exit_code or decide(into).code  # the chaos run's own failures count too
         return exit_code
+    # The platform is local, or we are that pod.
     with ExitStack() as stack:
         target = stack.enter_context(running_platform(name, overrides, keep, progress))
         stack.enter_context(hold_shared(target))
@@ -139,8 +141,9 @@ def _run_and_report(
 ) -> int:
     """Run test files on a platform that is already held, write verdicts and report, and return the exit code.
 
-    `command_name` names a new folder, `pytest_options` are pytest's. `repeat_command` repeats the tests [default: one
-    for each]. `secrets` returns the texts that must not appear in a verdict.
+    The verdicts go `into` a chaos run's folder, or else into a new one that is named after `command_name`. Each verdict
+    shows `repeat_command` as the way to repeat it, or else a command for its own test. `secrets` returns the texts that
+    must not appear in a verdict.
     """
     began = time.monotonic()
     folder = into or run_folder.reserve_folder(f"{target.kind}-{command_name}")
@@ -189,13 +192,15 @@ def run_and_store_verdicts(
 def _record_abnormal_end(folder: Path, exit_code: int, outcomes: set[str]) -> None:
     """Fail the run if pytest was interrupted, or if it failed or passed nothing and no verdict says so."""
     failure_id = "suites-end"
-    ending = failure_id, "The suites come to their end, and a test passes", f"pytest ended with exit code {exit_code}"
+    demand = "The suites come to their end, and a test passes"
+    why = f"pytest ended with exit code {exit_code}"
     went_wrong = exit_code != 0 or "pass" not in outcomes
     verdicts_show_it = "fail" in outcomes or "unknown" in outcomes
+    # A run's circumstances hold the failures that belong to no single verdict.
     if exit_code == INTERRUPTED_EXIT_CODE:
-        circumstances.add_failure(folder, circumstances.RunFailure(*ending, code=130))
+        circumstances.add_failure(folder, circumstances.RunFailure(failure_id, demand, why, code=130))
     elif went_wrong and not verdicts_show_it:
-        circumstances.add_failure(folder, circumstances.RunFailure(*ending))
+        circumstances.add_failure(folder, circumstances.RunFailure(failure_id, demand, why))
     else:
         circumstances.remove_failure(folder, failure_id)
 

@@ -62,14 +62,15 @@ def undo_leftover_node_faults(context: str) -> list[str]:
 
     PlatformError if something remains or a driver is running.
     """
-    if (
-        not is_kind_context(context)
-        or not (state_root() / node_faults_folder_name(kind_cluster_name(context))).exists()
-    ):
+    if not is_kind_context(context):
+        return []
+    cluster = kind_cluster_name(context)
+    driver_has_run = (state_root() / node_faults_folder_name(cluster)).exists()
+    if not driver_has_run:
         return []
     try:
-        with driver_lock(kind_cluster_name(context)):  # the lock that a running driver holds
-            return undo_all(open_nodes(kind_cluster_name(context)))
+        with driver_lock(cluster):  # the lock that a running driver holds
+            return undo_all(open_nodes(cluster))
     except filelock.Timeout:
         raise PlatformError(f"a run breaks nodes of {context} from this machine; end it first") from None
 

@@ -1,6 +1,6 @@
 """Finds how many kind nodes a user's chart needs, by imitating the scheduler on the rendered chart (a `Release`).
 
-A `Workload` has a pod's `spec`; `operated` is its custom resource if an operator makes its pods, and otherwise empty.
+A `Workload` has a pod's `spec`; its `custom_resource` is empty unless an operator makes its pods.
 `text_at`, `mapping_at` and the like read a path of keys, and return something empty if it is missing. The suite is
 BlinkChaos itself, which gets a further node.
 """
@@ -63,13 +63,12 @@ def count_needed(release: Release, node_size: Resources) -> int:
         requested = _pod_requests(workload)
         if not free.has_room_for(requested):
             raise PlatformError(f"a pod of {workload} requests {requested}, but a node here has {free} free: {_ADVICE}")
-    servers = sorted(_long_running_workloads(release), key=_pod_requests, reverse=True)
+    servers = sorted(_long_running_workloads(release), key=_pod_requests, reverse=True)  # the largest pods first
     if sum(one.replicas for one in servers) > MAX_NODES * _MAX_PODS_PER_NODE:
         raise PlatformError(f"the chart has more than {MAX_NODES * _MAX_PODS_PER_NODE} pods: {_ADVICE}")
     for count in range(MIN_NODES, MAX_NODES + 1):
-        free_by_node = [node_size.minus(_RESERVED_ON_CONTROL_PLANE)] + [node_size.minus(_RESERVED_ON_WORKER)] * (
-            count - 1
-        )
+        free_on_workers = [node_size.minus(_RESERVED_ON_WORKER)] * (count - 1)
+        free_by_node = [node_size.minus(_RESERVED_ON_CONTROL_PLANE), *free_on_workers]
         unschedulable = _first_unschedulable(servers, free_by_node)
         if not unschedulable:
             return count
@@ -144,6 +143,7 @@ def _placement_allows(neighbours: list[Workload], workload: Workload) -> bool:
 
 def _avoids(workload: Workload, other: Workload) -> bool:
     """Return whether the pods of a workload must not share a node with those of `other`."""
+    # An operator's custom resource has a key of its own that keeps its pods apart.
     if workload is other and text_at(workload.custom_resource, "spec", "affinity", "podAntiAffinityType") == "required":
         return True
     return any(

@@ -86,11 +86,11 @@ class Snapshot:
         The steps are a Job's start and end, a pod's conditions, and each pulled image. A restart, or a Job's next
         attempt, adds none.
         """
-        reached = {
-            f"{_qualified_name(job)} {bool(_true_condition(job, 'Complete'))}"
-            for job in self.jobs
-            if _owner_kind(job) != "CronJob"
-        }
+        reached = set()
+        for job in self.jobs:
+            if _owner_kind(job) != "CronJob":
+                is_complete = bool(_true_condition(job, "Complete"))
+                reached.add(f"{_qualified_name(job)} {is_complete}")  # one text while it runs, and another afterwards
         for pod in self._server_pods():
             reached |= {
                 f"{_qualified_name(pod)} {one['type']}"

@@ -1,7 +1,7 @@
 """Finds an administrator's token or key for the ZITADEL of a user's chart, in its namespace's Secrets or its pods.
 
-`part` is the entry `identity` of the platform file, the YAML that describes the servers to test. The stand-in is our
-imitation of ZITADEL.
+`chaosblink set-up` and `run --chart` need one to create their test users. `part` is the entry `identity` of the
+platform file, the YAML that describes the servers to test. The stand-in is our imitation of ZITADEL.
 """
 
 from __future__ import annotations
@@ -38,10 +38,10 @@ class Administrator:
 
 def find_administrator(api: Api, part: Part) -> Administrator:
     """Return the administrator of an entry's servers; PlatformError with the values to set if there is none."""
-    if found := next(_administrators_in_secrets(api, part.namespace), None) or next(
-        _administrators_in_pods(api, part), None
-    ):
-        return found
+    if in_secret := next(_administrators_in_secrets(api, part.namespace), None):
+        return in_secret
+    if in_pod := next(_administrators_in_pods(api, part), None):
+        return in_pod
     raise PlatformError(NO_ADMINISTRATOR.format(namespace=part.namespace))
 
 
@@ -69,13 +69,12 @@ def _is_machine_key(content: object) -> bool:
 
 def _administrators_in_pods(api: Api, part: Part) -> Iterator[Administrator]:
     """Yield the tokens in the files that the servers' `TOKEN_FILE_VARIABLES` name."""
-    for server in file_objects.selected_members(api, part):
-        container = next(
-            each for each in (server.pod or {})["spec"]["containers"] if each["name"] == server.container_name
-        )
-        for file in (each.get("value") for each in container.get("env") or [] if each["name"] in TOKEN_FILE_VARIABLES):
-            with suppress(PlatformError):
-                token = output_of(
-                    api, (server.namespace, server.instance.name, server.container_name), ["cat", str(file)]
-                )
-                yield Administrator(f"{file} in {server.instance.name}", token.strip())
+    for server in file_objects.selected_members(api, part):  # one for each pod that the entry's selector matches
+        pod_name = server.instance.name
+        containers = (server.pod or {})["spec"]["containers"]
+        container = next(each for each in containers if each["name"] == server.container_name)
+        variables = container.get("env") or []
+        for file in (each.get("value") for each in variables if each["name"] in TOKEN_FILE_VARIABLES):
+            with suppress(PlatformError):  # this pod may not have the file
+                token = output_of(api, (server.namespace, pod_name, server.container_name), ["cat", str(file)])
+                yield Administrator(f"{file} in {pod_name}", token.strip())
