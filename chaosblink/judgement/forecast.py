@@ -1,8 +1,12 @@
 """Predicts from the results of the conformance rules what happens if a store's leader dies.
 
-Each rule is about one `Step` of a failover. A rule `blocks` if its finding stops that step, and is vital if no server
-takes writes again without that step (docs/guides/conformance.md). Rules read the servers' settings and state, and
-inject no fault. A rule may name `successors`: the servers that would take over from a leader.
+The report of `chaosblink conformance` shows this forecast (docs/guides/conformance.md). A store is a replicated
+database. Rules read its servers' settings and state, and inject no fault.
+
+Most rules are about one `Step` of a failover. In order, these are NOTICE, CHOOSE, PROMOTE, COMMIT, REACH and REJOIN.
+A rule is *vital* if its step is one of the first four, without which no server takes writes again. A rule `blocks` if
+it has found something that stops its step, and `effect` says what happens then. A rule may name `successors`: the
+servers that would take over from a leader.
 """
 
 from __future__ import annotations
@@ -40,28 +44,29 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
     if_leader_dies = f"If {' or '.join(leaders) or 'the leader of ' + store} dies"
     not_known = f"{if_leader_dies}, it is not known whether a server takes over."
 
-    # 1. A step before the successor's first commit fails.
+    # 1. A step before COMMIT is blocked, so no server is promoted. The earliest blocked step is `blocking[0]`.
     blocking = sorted((each for each in results if each.blocks), key=lambda each: each.step or 0)
     if blocking and (blocking[0].step or 0) < Step.COMMIT:
         return Forecast(store, FAILS, f"{if_leader_dies}, no server is sure to take over.")
 
-    # 2. The rules name no successor for certain.
+    # 2. A vital rule lacks an answer, wholly or in part (`has_gaps`), or no rule names a successor.
     vital = [each for each in results if each.is_vital]
     turned_off = [each.rule for each in vital if each.status == OFF]
     unanswered = [each for each in vital if each.status in (UNKNOWN, NOT_CHECKED) or each.has_gaps]
     successors = _successors(results)
-    cannot_commit = any(each.is_vital for each in blocking)
+    cannot_commit = any(each.is_vital for each in blocking)  # after case 1, the only such step is COMMIT
     if unanswered or not successors:
         if cannot_commit:
             return Forecast(store, FAILS, f"{if_leader_dies}, a server may take over, but {blocking[0].effect}.")
         return Forecast(store, UNKNOWN, not_known, is_waived=not unanswered and bool(turned_off))
 
     # 3. A rule that belongs to no step has failed, and it could not check a condition.
-    if doubts := _unchecked_conditions([each for each in results if each.status == FAIL and not each.step]):
+    failed_without_step = [each for each in results if each.status == FAIL and not each.step]
+    if doubts := _unchecked_conditions(failed_without_step):
         why = f"That depends on whether {' and '.join(doubts)}."
         return Forecast(store, FAILS if cannot_commit else UNKNOWN, f"{not_known} {why}")
 
-    # 4. The successors are known.
+    # 4. The successors are known. A step from COMMIT on may still be blocked.
     obstacle = blocking[0].effect if blocking else ""
     answer = " ".join(_sentence(successor, obstacle) for successor in successors)
     if assumed := _unchecked_conditions([each for each in results if not each.blocks]):
@@ -85,6 +90,7 @@ def _unchecked_conditions(results: list[RuleResult]) -> list[str]:
 
 
 def _sentence(successor: Successor, obstacle: str) -> str:
+    """Say which server takes over. The sentence ends with the `obstacle`, or else with whether writes are lost."""
     loss = " and loses nothing" if successor.lossless else " and may lose writes"
     ending = f", but {obstacle}" if obstacle else loss
     return f"If {successor.leader} dies, {' or '.join(successor.names)} takes over{ending}."

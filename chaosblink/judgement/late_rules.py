@@ -3,6 +3,9 @@
 A time is "not timed" if it missed its bound, but our own machine was too slow to blame the platform. A slow machine
 gets an *allowance*: the bound grows by as long as the machine was slow, up to twice its size. `not_timed`
 gathers the facts from a recorded round, and words the result.
+
+For example, writes must be back within 8 s, and the machine was slow for 3 s. An outage of 10 s is then within the
+allowance, and not timed. One of 12 s is beyond it, and usually fails.
 """
 
 from __future__ import annotations
@@ -20,11 +23,11 @@ class Timing:
     verdict: Judgement
     """The verdict by the promise's own bound."""
     with_allowance: Judgement | None = None
-    """The verdict with a slow machine's allowance; None if it was never slow or full, or speed is irrelevant."""
+    """The verdict with the allowance; None if the machine was never slow or full, or if its speed is irrelevant."""
     no_idle_cpu: bool = False
     """The machine was slow and had no idle CPU for most of that time."""
     full_before: bool = False
-    """The cores that we share with the platform were full before the fault, however fast they are."""
+    """The cores that we share with the platform were fully used before the fault, even if they are not slow."""
     only_late: bool = False
     """Unlimited time would have kept the promise."""
     stayed_down: bool = False
@@ -34,19 +37,20 @@ class Timing:
 class LateRule(Enum):
     """Why a slow machine does or does not change a verdict."""
 
-    WITHIN_BOUND = auto()
-    MACHINE_PLAYED_NO_PART = auto()
-    WITHIN_ALLOWANCE = auto()
-    EVIDENCE_MISSING = auto()
-    STAYED_DOWN = auto()
-    ALLOWANCE_UNPROVEN = auto()
-    MACHINE_TOO_SMALL = auto()
-    CORES_WERE_FULL = auto()
-    BEYOND_ALLOWANCE = auto()
+    WITHIN_BOUND = auto()  # the time was not late
+    MACHINE_PLAYED_NO_PART = auto()  # there is no allowance, so the verdict stands
+    WITHIN_ALLOWANCE = auto()  # the slow machine explains the delay
+    EVIDENCE_MISSING = auto()  # the recording allowed no verdict in the first place
+    STAYED_DOWN = auto()  # slowness cannot explain that service never returned
+    ALLOWANCE_UNPROVEN = auto()  # the recording does not show whether the time was within the allowance
+    MACHINE_TOO_SMALL = auto()  # the allowance is exceeded, but the machine was slow and had no idle CPU
+    CORES_WERE_FULL = auto()  # the allowance is exceeded, but the cores were fully used even before the fault
+    BEYOND_ALLOWANCE = auto()  # nothing excuses the delay
 
 
 def decide(time: Timing) -> tuple[LateRule, Judgement]:
     """Return the rule that applies, and the verdict that follows from it."""
+    # Each row has a rule, whether it applies, and the verdict if it does.
     rules: list[tuple[LateRule, bool, Judgement]] = [
         (LateRule.WITHIN_BOUND, time.verdict == "pass", "pass"),
         (LateRule.MACHINE_PLAYED_NO_PART, time.with_allowance is None, time.verdict),

@@ -1,8 +1,11 @@
-"""Checks that every server of the component under fault is back in time.
+"""Checks that every server of the component under fault is back in time, which is called full redundancy.
 
-It judges one round, whose fault took effect at t0. There are three sources: `redundant_ms` in round.json, which is when
-the run first saw full redundancy again; our observer's `redundant` events, which may show that it was lost once more;
-and the final reads, which list the writes that each server holds at the end.
+A checker judges one recorded round, in which one fault took effect at the moment t0. `@checks` names what the round
+must have recorded. A `Finding` has the verdict, the measured time and the reason. The evidence has three sources:
+
+- `redundant_ms` in round.json (`recorded.settings`) is when the run first saw full redundancy again, in ms after t0.
+- Our observer process keeps asking whether the component is redundant. Its answers may show a second loss.
+- The final reads list the writes that each server holds at the end. They may show that a follower has not caught up.
 """
 
 from __future__ import annotations
@@ -24,44 +27,66 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
     The time counts from t0. It counts from the fault's end if `since` is `heal`, or if the fault was held until the
     clients were served. A follower whose final read lacks its leader's writes is not back, whatever it reports.
     """
-    if since == "heal":
-        if recorded.reverted_at is None:
-            return unknown("the end of the fault was not recorded")
-        counts_from = recorded.reverted_at
-    else:
-        counts_from = recorded.hold_ended_at or recorded.fault_at  # only a fault that was held has `hold_ended_at`
-    excluded_ms = ns_to_ms(counts_from - recorded.fault_at)
+    clock_starts_at = _clock_start(recorded, since)
+    if clock_starts_at is None:
+        return unknown("the end of the fault was not recorded")
+    # If we keep a server down for 20 s and it is back 23 s after t0, then 20 s are excluded, and it took 3 s.
+    excluded_ms = ns_to_ms(clock_starts_at - recorded.fault_at)
 
-    reported_ms = recorded.settings.get("redundant_ms")
-    answers = _redundancy_events(recorded)
+    first_back_ms = recorded.settings.get("redundant_ms")
+    answers = _observer_answers(recorded)
     last_answer = answers[-1].data if answers else {}
-    why = last_answer.get("why") or ""
     is_degraded_at_end = last_answer.get("redundant") is False
-    if reported_ms is None:
+    why_degraded = last_answer.get("why") or ""
+
+    # 1. The run never saw redundancy return. That is a failure only if we watched for longer than the bound.
+    if first_back_ms is None:
         if is_degraded_at_end and _watched_ms(recorded) - excluded_ms > bound:
-            return Finding.of("fail", None, Fact(What.NOT_REDUNDANT, limit_ms=bound, detail=why))
-        return unknown(f"full redundancy was not recorded again{why and f': {why}'}")
+            return Finding.of("fail", None, Fact(What.NOT_REDUNDANT, limit_ms=bound, detail=why_degraded))
+        because = f": {why_degraded}" if why_degraded else ""
+        return unknown(f"full redundancy was not recorded again{because}")
+
+    # 2. Redundancy returned, but was lost again.
     if is_degraded_at_end:
-        return Finding.of("fail", reported_ms, Fact(What.REDUNDANCY_LOST, ms=reported_ms, detail=why))
+        return Finding.of("fail", first_back_ms, Fact(What.REDUNDANCY_LOST, ms=first_back_ms, detail=why_degraded))
+
+    # 3. The servers report redundancy, but their data does not confirm it.
     if lag_finding := _finding_if_follower_lags(recorded):
         return lag_finding
 
-    after_t0_ms = max(reported_ms, _regained_ms(answers, recorded.fault_at))
+    # 4. Redundancy is back for good, so only the time decides.
+    back_for_good_ms = max(first_back_ms, _last_return_ms(answers, recorded.fault_at))
+    return _judge_time(back_for_good_ms, excluded_ms, bound)
+
+
+def _clock_start(recorded: Round, since: Literal["t0", "heal"]) -> int | None:
+    """Return the moment (ns) from which the time counts; None if that is the fault's end, and it was not recorded."""
+    if since == "heal":
+        return recorded.reverted_at
+    # Some experiments keep their fault in place until the clients are served again. Only those have `hold_ended_at`,
+    # which is when we began to undo the fault.
+    return recorded.hold_ended_at or recorded.fault_at
+
+
+def _judge_time(after_t0_ms: float, excluded_ms: float, bound: float) -> Finding:
+    """Compare the time from t0 until full redundancy, less its first `excluded_ms`, with the bound."""
     took_ms = round(max(0.0, after_t0_ms - excluded_ms), 1)
-    template = " from the end of the fault, which had lasted {}" if excluded_ms else ""
-    origin = template.format(f"{excluded_ms:g} ms")
+    exact_suffix = plain_suffix = ""  # the first is for verdicts.json, and the second for the report
+    if excluded_ms:
+        exact_suffix = f" from the end of the fault, which had lasted {excluded_ms:g} ms"
+        plain_suffix = f" from the end of the fault, which had lasted {format_duration(excluded_ms)}"
     if took_ms > bound:
-        plain_origin = template.format(format_duration(excluded_ms))
-        fact = Fact(What.REDUNDANT_LATE, ms=took_ms, limit_ms=bound, detail=origin, plain_detail=plain_origin)
+        fact = Fact(What.REDUNDANT_LATE, ms=took_ms, limit_ms=bound, detail=exact_suffix, plain_detail=plain_suffix)
         return Finding.of("fail", took_ms, fact)
-    return Finding("pass", took_ms, f"full redundancy after {took_ms:g} ms{origin}")
+    return Finding("pass", took_ms, f"full redundancy after {took_ms:g} ms{exact_suffix}")
 
 
 def _finding_if_follower_lags(recorded: Round) -> Finding | None:
     """Return a finding if a follower of the store under fault lacks its leader's writes, or could not be read."""
     reads = {read.instance: read for read in recorded.final_reads if read.store == recorded.store}
     leaders = [read for read in reads.values() if read.role in LEADER_ROLES and read.complete]
-    hit_the_store_itself = recorded.component == recorded.led_component  # and not its pooler, say
+    # If the fault hit a pooler or a Sentinel, `led_component` is the database behind it, whose followers do not count.
+    hit_the_store_itself = recorded.component == recorded.led_component
     if not hit_the_store_itself or len(leaders) != 1:
         return None
     leader = leaders[0]
@@ -70,6 +95,7 @@ def _finding_if_follower_lags(recorded: Round) -> Finding | None:
     for read in reads.values():
         if not read.complete:
             return unknown(f"{read.instance} was not seen to get the writes of {leader.instance}: {read.why}")
+        # `removed` are the writes that the server has deleted by its own policy, as Redis does when it evicts a key.
         if missing := on_leader.difference(read.ids, read.removed):
             fact = Fact(What.FOLLOWER_BEHIND, server=read.instance, other=leader.instance, count=len(missing))
             return Finding.of("fail", None, fact)
@@ -81,14 +107,16 @@ def _watched_ms(recorded: Round) -> float:
     return ns_to_ms(recorded.events[-1].at - recorded.fault_at)
 
 
-def _redundancy_events(recorded: Round) -> list[Event]:
-    """Return the faulty component's `redundant` events after t0."""
+def _observer_answers(recorded: Round) -> list[Event]:
+    """Return the observer's answers after t0 about the component under fault. Each has `redundant`, true or false."""
     t0 = recorded.fault_at
     events = [event for event in recorded.events if event.kind == "redundant" and event.at > t0]
     return [event for event in events if event.data.get("component") == recorded.component]
 
 
-def _regained_ms(answers: list[Event], t0: int) -> float:
-    """Return the ms from t0 until redundancy returned for good; 0 if it was never seen to be lost."""
-    denials = [position for position, event in enumerate(answers) if not event.data.get("redundant")]
-    return ns_to_ms(answers[denials[-1] + 1].at - t0) if denials else 0.0
+def _last_return_ms(answers: list[Event], t0: int) -> float:
+    """Return the ms from t0 until the answer that follows the last "not redundant"; 0 if no answer said that."""
+    degraded_positions = [position for position, event in enumerate(answers) if not event.data.get("redundant")]
+    if not degraded_positions:
+        return 0.0
+    return ns_to_ms(answers[degraded_positions[-1] + 1].at - t0)

@@ -1,9 +1,9 @@
 """Finds *relapses*: rare failures that keep coming after a client has recovered, as those of one stuck worker do.
 
-A client counts as recovered after about 50 good operations in a row (3 to 10 s), and such failures leave room for that.
-One or two of them prove nothing, and a pool's stale connections stop failing by themselves. So a running round keeps
-watching while there are `reasons_to_keep_watching`. If it gives up, `lasting_relapses` names the clients that still
-fail.
+A client counts as recovered after a *window*: about 50 good operations in a row, which take 3 to 10 s. A client that
+fails once in 100 operations passes that test. But one or two late failures prove nothing, because a pool's stale
+connections stop failing by themselves. So a running round (one injection of a fault) keeps watching while there are
+`reasons_to_keep_watching`. If it gives up, `lasting_relapses` names the clients that still fail.
 
 `injected_at` is when the fault began, and `recovered_at` is when all clients had recovered (both in ns). A client is
 known by its path. One that begins with USER_PATH_PREFIX sends requests to the user's own application.
@@ -18,7 +18,7 @@ from typing import Final
 
 from chaosblink.history import USER_PATH_PREFIX, Operation
 from chaosblink.judgement.checkers.failures import errors_as_suffix
-from chaosblink.judgement.checkers.spans import merge_spans, ns_covered_by
+from chaosblink.judgement.checkers.spans import Span, merge_spans, ns_covered_by
 from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS, MIN_WINDOW_NS
 from chaosblink.recording.clients import TOO_SLOW, Client
 
@@ -42,7 +42,7 @@ SLOW_FAILURE_NS = 1_000_000_000
 
 @dataclass(frozen=True, slots=True)
 class Relapses:
-    """A client's failures with one reason that have not ceased, on several separate `occasions`."""
+    """A client's failures with one reason. Those within 3 s of each other count as one of its `occasions`."""
 
     client: Client
     failures: list[Operation]
@@ -85,26 +85,20 @@ def _too_few_good_requests(client: Client, injected_at: int) -> str:
     if never_failed or count >= MIN_GOOD_REQUESTS:
         return ""
     if good_newest_first and good_newest_first[0].end - good_newest_first[-1].start > MAX_WAIT_NS:
-        return ""
+        return ""  # the requests are too rare to wait for more
     return f"{client.title} has had only {count} good requests since its last failure"
 
 
 def _ongoing_relapses(clients: Collection[Client], injected_at: int, recovered_at: int) -> Iterator[Relapses]:
     """Yield each client's failures after `recovered_at` that have a new reason, and have not ceased."""
     bad = [op for each in clients for op in each.operations if op.outcome != "ok" and op.start > recovered_at]
-    # Timeouts of our own clients point to a busy machine. Servers then time out on each other too, so any failure in
-    # that time is explained. Timeouts of the user's application explain nothing, because it may hang by itself.
-    own_timeouts = (
-        op for op in bad if op.end - op.start >= SLOW_FAILURE_NS and not op.path.startswith(USER_PATH_PREFIX)
-    )
-    machine_was_busy = merge_spans((op.start, op.end + MIN_WINDOW_NS) for op in own_timeouts)
+    machine_was_busy = _spans_of_busy_machine(bad)
     for client in clients:
-        after_start_up = dropwhile(lambda op: op.outcome != "ok", client.operations)
-        old_reasons = {TOO_SLOW, *(op.reason for op in after_start_up if op.end <= injected_at and op.outcome != "ok")}
+        ignored_reasons = {TOO_SLOW, *_reasons_before_fault(client, injected_at)}
         unexplained = [
             op for op in bad if op.path == client.path and not ns_covered_by(machine_was_busy, op.start, op.end + 1)
         ]
-        for reason in sorted({op.reason for op in unexplained} - old_reasons):
+        for reason in sorted({op.reason for op in unexplained} - ignored_reasons):
             failures = [op for op in unexplained if op.reason == reason]
             occasions = merge_spans(((op.start, op.start) for op in failures), gap_ns=MIN_WINDOW_NS)
             relapses = Relapses(client, failures, occasions=len(occasions), recovered_at=recovered_at)
@@ -112,8 +106,29 @@ def _ongoing_relapses(clients: Collection[Client], injected_at: int, recovered_a
                 yield relapses
 
 
+def _spans_of_busy_machine(bad: list[Operation]) -> list[Span]:
+    """Return the times in which our own clients timed out, and 3 s after each. Any failure then is explained.
+
+    Such timeouts point to a busy machine, on which servers time out on each other too. Timeouts of the user's
+    application explain nothing, because it may hang by itself.
+    """
+    own_timeouts = (
+        op for op in bad if op.end - op.start >= SLOW_FAILURE_NS and not op.path.startswith(USER_PATH_PREFIX)
+    )
+    return merge_spans((op.start, op.end + MIN_WINDOW_NS) for op in own_timeouts)
+
+
+def _reasons_before_fault(client: Client, injected_at: int) -> set[str]:
+    """Return the reasons for which a client failed between its first success and the fault."""
+    after_start_up = dropwhile(lambda op: op.outcome != "ok", client.operations)
+    return {op.reason for op in after_start_up if op.end <= injected_at and op.outcome != "ok"}
+
+
 def _have_ceased(relapses: Relapses) -> bool:
-    """Return whether the client has been free of these failures for long enough."""
+    """Return whether the client has been free of these failures for long enough.
+
+    With relapses 8 s and 16 s after the recovery, the average gap is 8 s, so 24 quiet seconds are needed.
+    """
     last_failure = relapses.failures[-1].start
     quiet_ns = relapses.client.operations[-1].start - last_failure
     several_gaps_ns = QUIET_GAPS * (last_failure - relapses.recovered_at) / relapses.occasions

@@ -3,6 +3,13 @@
 A storm is one long round with several *waves*. Each wave injects some faults at once, undoes them, and waits for the
 recovery. In the timeline, a fault is `bitten` once it has taken effect, `reverted` when it is undone, and `healed` once
 no trace is left. A confirmed write waits until a replica has it, and a plain write does not.
+
+Each `@checks` function judges the recorded `Round` against a bound. Its `Finding` has a verdict, the measured figure
+and the reason. A store is a replicated database. The storm has written these marks into the timeline:
+
+- `waves`, at its start: how many waves are planned.
+- `wave` and `faults`, at the start of each wave: its number, and how many faults it has.
+- `recovered`, at the end of each wave: whether the platform has recovered.
 """
 
 from __future__ import annotations
@@ -53,7 +60,8 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
 
     def judge(wave: Round, faults_ended_at: int) -> Finding:
         logins = [op for op in wave.operations_on("login") if op.start > faults_ended_at]
-        series = split_by_outcome(logins)
+        # Logins are back from the last long series on, if that is one of successes and few have failed since.
+        series = split_by_outcome(logins)  # unbroken series of successes and of failures, in turn
         long_series = [ops for ops in series if len(ops) >= LOGINS_IN_A_ROW]
         if not long_series:
             return unknown(f"{LOGINS_IN_A_ROW} successful logins in a row were not recorded")
@@ -63,8 +71,10 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
             return Finding.of("fail", None, Fact(What.LOGINS_NOT_BACK))
         were_back_at_once = last_long is series[0]
         ms = 0.0 if were_back_at_once else ns_to_ms(last_long[0].end - faults_ended_at)
-        if wave.rules.counts_held_requests:  # logins that hang without failing are an outage too
-            ms = max(ms, outage_of(wave.clients_for("login")[0], faults_ended_at).ms)
+        # Logins that hang without failing are an outage too, except in the recordings of older releases.
+        if wave.rules.counts_held_requests:
+            login_prober = wave.clients_for("login")[0]
+            ms = max(ms, outage_of(login_prober, faults_ended_at).ms)
         return Finding.of("fail" if ms > bound else "pass", ms, Fact(What.LOGINS_BACK, ms=ms))
 
     return _judge_each_wave(recorded, judge)
@@ -92,18 +102,21 @@ def storm_loss(recorded: Round, bound: float, stores: str, copies: Mapping[str, 
 
     The patient writers wait for a replica, so they may lose nothing. `stores` and `copies` are as in `durability`.
     """
-    # With an infinite bound, this fails only for damage that no bound allows, such as duplicates.
+    # 1. With an infinite bound, the usual checker fails only for damage that no bound allows, such as duplicates.
     unbounded = durability.bounded_loss(recorded, math.inf, stores, copies, "around")
     checked_stores = recorded.stores(stores)
     on_servers = server_copies.server_copies_of(recorded, checked_stores)
     lost_ids = {each for copy in on_servers for each in (*copy.lost, *copy.lost_plain)}
     if unbounded.verdict == "fail" or not lost_ids:
         return unbounded
+
+    # 2. No confirmed write may be lost.
     confirmed_but_lost = sum(op.id in lost_ids and not server_copies.skips_replica_wait(op) for op in recorded.patient)
     if confirmed_but_lost:
         why = f"{confirmed_but_lost} writes that a replica had confirmed were lost"
         return Finding("fail", None, why, facts=[Fact(What.NOTE, detail=why), *unbounded.facts])
 
+    # 3. Each lost write must be within the bound of a moment at which a fault in its store began or ended.
     fault_times = {
         store: loss_extent.fault_times_in_store(recorded, store, "bitten", "reverted") for store in checked_stores
     }
@@ -127,10 +140,7 @@ def _judge_each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) ->
     findings = []
     for start, end in zip(wave_starts, wave_ends, strict=False):
         wave = _part_of(recorded, start.at, end)
-        proven_ids = {
-            event.data["id"] for event in wave.fault_events("bitten") if proven_victims(event.data.get("proof") or {})
-        }
-        undone_ids = proven_ids & {event.data["id"] for event in wave.fault_events("healed")}
+        undone_ids = _proven_and_undone_faults(wave)
         if wave.reverted_at is None or len(undone_ids) < start.data["faults"]:
             finding = unknown(f"only {len(undone_ids)} of {start.data['faults']} faults were proven and undone")
         else:
@@ -141,6 +151,14 @@ def _judge_each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) ->
     if not planned or len(wave_starts) != planned:
         findings.append(unknown(f"{len(wave_starts)} of {planned} planned waves were recorded"))
     return worst_finding(findings)
+
+
+def _proven_and_undone_faults(wave: Round) -> set[str]:
+    """Return the ids of the wave's faults that are proven to have hit a server, and that have left no trace."""
+    proven_ids = {
+        event.data["id"] for event in wave.fault_events("bitten") if proven_victims(event.data.get("proof") or {})
+    }
+    return proven_ids & {event.data["id"] for event in wave.fault_events("healed")}
 
 
 def _part_of(recorded: Round, start: int, end: float) -> Round:

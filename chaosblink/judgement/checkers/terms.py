@@ -1,5 +1,8 @@
 """Turns one server's answers and acknowledged writes into its terms as leader.
 
+The checkers about leaders compare the terms of all servers, for example to find two leaders at once. Start reading at
+`terms_of_server`.
+
 Our observer process keeps asking each server for its role. Each query becomes a `role` event, here called an answer;
 its role is empty if the server did not reply.
 
@@ -30,7 +33,10 @@ def query_sent_at(answer: Event) -> int:
 
 
 class LeadEvidence(NamedTuple):
-    """Evidence that a server led at some moment between `start` and `end` (ns), and kept leading until `until`."""
+    """Evidence that a server led at some moment between `start` and `end` (ns), and kept leading until `until`.
+
+    For a write, `until` is only its start. An answer stands until the next query, but for ANSWER_REPEAT_NS at most.
+    """
 
     start: int
     end: int
@@ -88,7 +94,11 @@ def says_it_follows(answer: Event) -> bool:
 
 
 def terms_of_server(server: str, answers: list[Event], writes: list[Operation]) -> Iterator[Term]:
-    """Yield one server's terms. A write in flight when a term ended goes to the earliest term that it fits."""
+    """Yield one server's terms. A write in flight when a term ended goes to the earliest term that it fits.
+
+    For example, the answers `leads, leads, follows, follows, leads` give term 0 with two claims, and term 2 with one.
+    Term 1 lies between the two `follows`, and exists only if a write belongs there.
+    """
     # Each answer that the server follows ends a term. A term's number is how many of these ends came before it.
     evidence_by_term: dict[int, list[LeadEvidence]] = defaultdict(list)
     follows_answers: list[Event] = []
@@ -105,12 +115,20 @@ def terms_of_server(server: str, answers: list[Event], writes: list[Operation]) 
     term_ends_answered_at = [end.at for end in follows_answers]
     term_ends_asked_at = [query_sent_at(end) for end in follows_answers]
     for op in writes:
-        # By its times, the write fits any term from `earliest` to `latest`. Prefer the first one that has a claim.
+        # The write came after each `follows` that had arrived before its start, and before each that was asked for
+        # after its end. So it fits any term from `earliest` to `latest`.
         earliest = bisect_left(term_ends_answered_at, op.start)
         latest = bisect_left(term_ends_asked_at, op.end)
-        position = bisect_left(terms_with_claims, earliest)
-        term_number = min(terms_with_claims[position], latest) if position < len(terms_with_claims) else latest
+        term_number = _first_claimed_term(terms_with_claims, earliest, latest)
         evidence_by_term[term_number].append(LeadEvidence(start=op.start, end=op.end, until=op.start, write=op))
 
     for pieces in evidence_by_term.values():
         yield Term(server, sorted(pieces, key=lambda piece: piece.start))
+
+
+def _first_claimed_term(terms_with_claims: list[int], earliest: int, latest: int) -> int:
+    """Return the first of these ascending term numbers from `earliest` to `latest`; `latest` if there is none."""
+    position = bisect_left(terms_with_claims, earliest)
+    if position == len(terms_with_claims):
+        return latest
+    return min(terms_with_claims[position], latest)

@@ -42,7 +42,7 @@ from chaosblink.recording.verdicts import (
 
 
 class Tries(NamedTuple):
-    """One client's logins or requests in all rounds. Those that failed `in_flight` are among the `failed`."""
+    """One client's logins or requests in all rounds. `failed` includes those that were `in_flight` at the fault."""
 
     tried: int
     failed: int
@@ -54,10 +54,13 @@ class LoginImpact:
     """What happened to the logins of our prober, to Locust's requests, and to Locust's people."""
 
     verdict: str
+    """The row's result, such as `pass` or `fail`."""
     time: OutageTime
+    """The worst round's time without logins, and its bound."""
     promise: Verdict | None
     """The worst verdict about logins. Its figure leaves out the writes that its promise may also cover."""
     probed: Tries
+    """Our prober's logins."""
     background: Tries
     """Locust's requests."""
     never_back: int | None
@@ -70,6 +73,7 @@ class LoginImpact:
     locked_out: int
     """The people who never got in, from the fault on."""
     locked_out_before: int
+    """The people who never got in before a fault, and whom `locked_out` does not count."""
     excused: bool
     """Whether an outage of logins excuses those people."""
 
@@ -83,23 +87,17 @@ def login_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -
     """Return the failed logins of all rounds, and the time without logins in the worst."""
     about_logins = [*filter(is_about_logins, verdicts)]
     promise = worst_verdict(about_logins)
-    outages = [(each.recorded, outage) for each in rounds for outage in each.served.login_outages]
-    time = time_without_service(promise, outages)
-    lacks_probers_history = any(each.served.login_outages and HISTORY in each.recorded.problems for each in rounds)
-    if lacks_probers_history:  # only Locust's outage is known, and the prober may have been down for longer
-        time = replace(time, ended=False)
+    time = _time_without_logins(promise, rounds)
     down_at_end = [any(outage.down_at_end for outage in each.served.login_outages) for each in rounds]
     never_back = None if time.ms is None else sum(down_at_end)
 
+    # Besides the outage, logins may have stayed worse than before, or have returned only after we undid the fault.
     aftermath = aftermath_for(verdicts, rounds, lambda path: path in (LOGIN_PATH, LOCUST_PATH))
 
-    # The time before a round's fault also belongs to the previous round, so a visit may be in both.
-    visits_before = {visit for each in rounds for visit in each.locked_out.before}
-    visits_after = {visit for each in rounds for visit in each.locked_out.after}
-    locked_out_before = visits_before - visits_after
+    locked_out_before = _count_locked_out_before_faults(rounds)
     # A person is `crowded` out if too many others are waiting.
     locked_out = sum(each.people["gave up"] + each.people["crowded"] for each in rounds)
-    judgement_on_people = worst_judgement_by("people", verdicts)
+    judgement_on_people = worst_judgement_by("people", verdicts)  # the checker `people` judges whether they got in
     locks_people_out = judgement_on_people == FAIL and (locked_out or locked_out_before)
 
     return LoginImpact(
@@ -113,13 +111,37 @@ def login_impact(verdicts: Sequence[Verdict], rounds: Sequence[MeasuredRound]) -
         worse=aftermath.worse,
         needed_undo=bool(aftermath.needed_undo),
         locked_out=locked_out,
-        locked_out_before=len(locked_out_before),
+        locked_out_before=locked_out_before,
         excused=judgement_on_people == PASS,
     )
 
 
+def _time_without_logins(promise: Verdict | None, rounds: Sequence[MeasuredRound]) -> OutageTime:
+    """Return the longest outage of our prober or of Locust in any round. Unless it has `ended`, it is a lower bound."""
+    outages = [(each.recorded, outage) for each in rounds for outage in each.served.login_outages]
+    time = time_without_service(promise, outages)
+    lacks_probers_history = any(each.served.login_outages and HISTORY in each.recorded.problems for each in rounds)
+    if lacks_probers_history:  # only Locust's outage is known, and the prober may have been down for longer
+        return replace(time, ended=False)
+    return time
+
+
+def _count_locked_out_before_faults(rounds: Sequence[MeasuredRound]) -> int:
+    """Count the people who did not get in before a fault.
+
+    The time before one round's fault is also the time after the previous round's. A visit in both counts as after.
+    """
+    visits_before = {visit for each in rounds for visit in each.locked_out.before}
+    visits_after = {visit for each in rounds for visit in each.locked_out.after}
+    return len(visits_before - visits_after)
+
+
 def _with_figure_of_logins(verdict: Verdict | None, time: OutageTime) -> Verdict | None:
-    """Give a promise about each interruption the figure of the logins, if it also covers writes."""
+    """Return the verdict with the longest interruption of logins as its figure, if its promise also covers writes.
+
+    If writes were interrupted for 9 s and logins for 4 s, the verdict has 9 s, but the row about logins must show 4 s.
+    This applies only to a promise that limits each interruption.
+    """
     if verdict is None or verdict.checker != EACH_OUTAGE_CHECKER:
         return verdict
     if not verdict.worst or not covers_a_writer(verdict.terms.paths):
