@@ -102,16 +102,18 @@ def concerns(
     demand: RunRequirements,
     budget: int = WAITING_LIMIT,
 ) -> Iterator[Concern]:
-    """Yield what speaks against a run. The trials with tables and sessions follow only if the settings allow them."""
+    """Yield what speaks against a run. The trials with tables and sessions follow only if the settings allow them.
+
+    `budget` is the most connections that our clients may hold during an outage.
+    """
     all_concerns: list[Concern] = []
     for server in servers:  # a standby has its own slots, and may lead next
         with route.connect(server) as connection:
             all_concerns += _if_allowed("logical replication slots", _check_slots(connection))
     with route.connect(leader) as connection:
         all_concerns += _if_allowed("the account's timeouts", _check_timeouts(connection))
-        connection.execute(
-            "SET statement_timeout = 0"
-        )  # only now, because the check above reads the account's own value
+        # Turn the timeout off only here, because the check above reads the account's own value.
+        connection.execute("SET statement_timeout = 0")
         all_concerns += _if_allowed("publications", _check_publications(connection, route))
         all_concerns += _check_transaction_defaults(connection)
         all_concerns += _if_allowed("the password's expiry", _check_password_expiry(connection, route, demand))
@@ -171,7 +173,7 @@ def _check_publications(connection: Connection, route: PostgresqlRoute) -> Itera
         _use_scratch_schema(connection, route)
         has_schema_publications = connection.info.server_version >= 150000
         names = _joined_names(connection, PUBLICATIONS_OF_SCHEMA) if has_schema_publications else ""
-        schema = names and _joined_names(connection, "SELECT current_schema()")
+        schema = _joined_names(connection, "SELECT current_schema()") if names else ""
     if names:
         remedy = "name another `schema`" if route.schema else "put another schema first in the account's search_path"
         yield Obstacle(f"the publication {names} is FOR TABLES IN SCHEMA {schema}: it {harm}; {remedy}")
@@ -205,24 +207,28 @@ def _check_password_expiry(
 ) -> Iterator[Concern]:
     """Yield a concern if the password expires during the run.
 
-    An account that Vault leases may expire, provided that its file then names the next one, and that a lasting role
-    owns our tables.
+    That is an obstacle, except for an account that Vault leases. Such an account gets only a warning, if we can reread
+    the next account from its file, and if it switches to a lasting role that owns our tables.
     """
-    if not connection.pgconn.used_password or not (
-        expiry := _joined_names(connection, PASSWORD_EXPIRY_WITHIN, demand.run_s)
-    ):
+    if not connection.pgconn.used_password:
+        return
+    expiry = _joined_names(connection, PASSWORD_EXPIRY_WITHIN, demand.run_s)
+    if not expiry:
         return
     expires = f"the account's password expires at {expiry}, and the run may last {demand.run_s:.0f} s"
     can_be_rotated = bool(rotation.current_user(route.password_file))
     if not can_be_rotated:
         yield Obstacle(f"{expires}; extend its VALID UNTIL, or keep a leased account's current URL in a `file:`")
-    elif connection.execute(
-        "SELECT WHERE current_user = session_user"
-    ).rowcount:  # it has not switched to a lasting role
+    elif not _has_switched_role(connection):
         owner = "it would own our tables, which keeps it from being dropped"
         yield Obstacle(f"{expires}; extend its VALID UNTIL. If it is leased, {owner}, so add `ALTER ROLE ... SET role`")
     else:
         yield Concern(f"{expires}; its file must name the next account by then")
+
+
+def _has_switched_role(connection: Connection) -> bool:
+    """Return whether the session acts as another role than the one that has logged in."""
+    return not connection.execute("SELECT WHERE current_user = session_user").rowcount
 
 
 def _check_free_sessions(connection: Connection, budget: int) -> Iterator[Concern]:

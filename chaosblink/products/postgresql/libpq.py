@@ -96,9 +96,8 @@ def tls_parameters(sslmode: str, ca_file: str) -> dict[str, str]:
 
 def extra_parameters(service: Service) -> dict[str, str]:
     """Return the further parameters that a service's description has."""
-    default_attributes = (
-        "read-write" if service.has(HOST_LIST_SETTING) else ""
-    )  # in a list of hosts, search for the primary
+    # In a list of hosts, libpq must search for the primary.
+    default_attributes = "read-write" if service.has(HOST_LIST_SETTING) else ""
     attributes = service.value("target_session_attrs", default_attributes)
     extra = {"options": service.value("options"), "target_session_attrs": attributes}
     extra |= {name: service.value(name) for name in PROTECTIONS}
@@ -120,9 +119,8 @@ def service_parameters(service: Service, address: str, port: int) -> dict[str, s
 def with_resolved_hosts(options: dict[str, Any]) -> dict[str, Any]:
     """Add the latest addresses of the hosts' names, so that psycopg asks no name server."""
     hosts = str(options.get("host", "")).split(",")
-    if "hostaddr" in options or all(
-        not host or host.startswith("/") or dns_cache.is_ip_address(host) for host in hosts
-    ):
+    needs_no_lookup = all(not host or host.startswith("/") or dns_cache.is_ip_address(host) for host in hosts)
+    if "hostaddr" in options or needs_no_lookup:
         return options
     ports = str(options.get("port", "")).split(",")
     if len(ports) == 1:
@@ -249,7 +247,11 @@ def _final_parameters(options: dict[str, Any], permitted_names: Sequence[str]) -
 
 
 def _learn_certificate_name(options: dict[str, Any], permitted_names: Sequence[str]) -> bool:
-    """Note which permitted name the server at an address has, and return whether it has one. libpq checks only one."""
+    """Note which permitted name the server at an address has in its certificate, and return whether it has one.
+
+    libpq compares a certificate only with the one name in `host`. So after a mismatch we read the certificate
+    ourselves, and `_final_parameters` gives its name to the next attempt.
+    """
     host, port = str(options.get("host")), str(options.get("port"))
     if not (permitted_names and dns_cache.is_ip_address(host) and port.isdecimal()):
         return False

@@ -36,7 +36,7 @@ PROTECTIONS = {
 SECURITY_PARAMETERS = ("sslmode", "sslrootcert", CRL, *CLIENT_CERTIFICATE, *PROTECTIONS)
 """All parameters that decide whether a server gets the password."""
 UNSUPPORTED = {"gssencmode": "require", "sslcrldir": ".+", "hostaddr": ".+"}
-"""Parameters of that kind that our clients cannot obey, each with the values that demand something."""
+"""Security parameters that our clients cannot obey, each with a pattern of the values that would demand something."""
 _HARMLESS = ("sslcompression", "sslsni", "sslpassword", "sslidentity", "gsslib", "gssdelegation", "requirepeer")
 """Without these options, a login is as safe or fails."""
 TLS_MODES = ("require", "verify-ca", "verify-full")
@@ -66,12 +66,13 @@ OTHER_DRIVERS = {
     ("targetServerType", "primary"): {"target_session_attrs": "read-write"},
     ("targetServerType", "master"): {"target_session_attrs": "read-write"},
 }
-"""Options in the URLs of JDBC, asyncpg, node-postgres and newer libpq, and the settings that they stand for."""
+"""Each (option, value) in the URLs of JDBC, asyncpg, node-postgres and newer libpq, with the settings that it stands
+for. An option with no settings is known, and demands nothing."""
 
 
 def as_libpq_parameters(options: Mapping[str, str]) -> EntryValues:
     """Return a URL's options with those of other drivers translated; ValueError for an unknown one about security."""
-    native = {}
+    native = {}  # the options that need no translation
     translated = {}  # by the other driver's option and its value
     for name, value in options.items():
         option = (name, value.lower() if name == "ssl" else value)
@@ -82,10 +83,12 @@ def as_libpq_parameters(options: Mapping[str, str]) -> EntryValues:
     refuse_unknown_security(native, (*SECURITY_PARAMETERS, *UNSUPPORTED, *_HARMLESS))
     if native.get("sslmode", "prefer") not in SSLMODES:
         raise ValueError(f"its sslmode takes one of {', '.join(SSLMODES)}")
-    parameters = {name: value for meaning in (*translated.values(), native) for name, value in meaning.items()}
+    parameters: dict[str, str] = {}
+    for meaning in (*translated.values(), native):  # libpq's own options come last, and so take precedence
+        parameters |= meaning
 
-    # Drivers disagree about which of two modes counts, so we take the strictest. The exception is JDBC's ssl=true,
-    # which yields to an sslmode that demands TLS too.
+    # A URL may set the mode twice, as in `ssl=require&sslmode=prefer`. Drivers disagree about which one counts, so we
+    # take the strictest. The exception is JDBC's ssl=true, which yields to an sslmode that demands TLS too.
     if native.get("sslmode") in TLS_MODES:
         translated.pop(("ssl", "true"), None)
     if modes := [meaning["sslmode"] for meaning in (*translated.values(), native) if "sslmode" in meaning]:

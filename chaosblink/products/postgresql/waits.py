@@ -6,7 +6,8 @@ The report uses these `FailoverWait`s to explain an outage, and to name the sett
 
 A `FailoverWait` lasts from `least_ms` to `most_ms`, and `work_ms` allows for the work after it. `says` is the report's
 sentence about it, `settings` would shorten it, and `limit` is advice on changing them. `after` restricts it to one kind
-of failure.
+of failure: `silence` if the leader stops answering, and `death` if it dies while its machine still answers. A wait
+belongs to LEADER_STAGE until there is a new leader, and to PROXY_STAGE until the proxy has followed it.
 """
 
 from __future__ import annotations
@@ -62,9 +63,8 @@ def read_manager_waits(target: Target, connect: Callable[[Instance], Connection]
                 continue
             if any(name and name.startswith("Patroni") for name in sessions):
                 on_disk = server_files.patroni_configuration(connection) if reads_files else ""
-                return list(
-                    patroni_waits(on_disk or _configuration_from_api(target, server), _kill_spares_patroni(target))
-                )
+                configuration = on_disk or _configuration_from_api(target, server)
+                return list(patroni_waits(configuration, _kill_spares_patroni(target)))
             if "repmgr" in sessions:
                 _, settings = server_files.repmgr_conf(target, server, connection, reads_files)
                 return list(repmgr_waits(settings))
@@ -96,7 +96,7 @@ def _kill_spares_patroni(target: Any) -> bool:
 
     Killing a container, a pod or a systemd unit would include Patroni.
     """
-    parts = target.parts
+    parts = target.parts  # the entries of the platform file, which is the user's description of their servers
     written = parts["postgresql"].written.get("pid_file") if parts else None
     if written is None:
         return False
@@ -115,6 +115,7 @@ def patroni_waits(configuration: str, patroni_survives_kill: bool = False) -> It
         renamed = {name.replace("master_", "primary_"): value for name, value in stored.items()}  # before Patroni 3
         live = PATRONI_DEFAULTS | renamed | stored  # if both names are set, the new one counts
         seconds = {name: float(live[name]) for name in PATRONI_DEFAULTS}
+        # A wait keeps the settings behind it as `values`, by which two runs are compared.
         values = {name: str(live[name]) for name in PATRONI_DEFAULTS}
         values |= {name: str(live.get(name, False)).lower() for name in ("synchronous_mode", "synchronous_mode_strict")}
         for wait in _until_key_expires(seconds["ttl"], seconds["loop_wait"], seconds["retry_timeout"]):
@@ -206,5 +207,6 @@ def pgpool_waits(shown: Mapping[str, str]) -> Iterator[FailoverWait]:
 
 
 def _checks_differ_by_backend(shown: Mapping[str, str]) -> bool:
+    """Return whether a server's own setting, such as `health_check_period1`, differs from the general one."""
     overrides = filter(None, map(_OF_ONE_BACKEND.fullmatch, shown))
     return any(shown[match.string] != shown[match["general"]] for match in overrides)

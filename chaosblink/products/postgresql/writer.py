@@ -6,7 +6,12 @@ a deadline, and so measures the outage. `PatientPostgresql` waits for any answer
 old primary acknowledges late.
 
 The *sweeper* is a process that cancels the writes that we abandon, and a *budget* limits our connections to one
-address.
+address. `Refused` is an error that proves that nothing was written.
+
+A *route* has the clients' address and our account. An `Attempt` is one write, on which we note what the engine records:
+whether it was `sent`, which `server` committed it, and what the server `said`. At the deadline, the engine calls its
+`abort`. The `Pool` lends a connection with `take`. It gets a working one back with `give`, and `drop` reports a broken
+one.
 """
 
 from __future__ import annotations
@@ -191,11 +196,12 @@ class PostgresqlPath:
 
     async def _connect(self) -> Connection:
         """Connect through the clients' address. In a list of servers, try each until one is the primary."""
-        if not self._route.listed:
+        if not self._route.listed:  # there is no list to search, so the addresses take turns
             return await self._dial(host=",".join(next(self._rotating_hosts)))
         *earlier, last = self._primary_search.order()
+        # `trying` remembers the host that works, so that the next search begins there. Only the last error is raised.
         for number, (host, port) in enumerate(earlier):
-            with suppress(psycopg.OperationalError), self._primary_search.trying((host, port), first=not number):
+            with suppress(psycopg.OperationalError), self._primary_search.trying((host, port), first=number == 0):
                 return await self._dial(host=host, port=port)
         with self._primary_search.trying(last, first=not earlier):
             return await self._dial(host=last[0], port=last[1])
@@ -209,8 +215,8 @@ class PostgresqlPath:
         except psycopg.OperationalError as error:
             if renew_account(self._options, self._route.password_file, options, error):
                 return await self._dial(**destination)
-            is_narrowed = full_ca_file and options["sslrootcert"] != full_ca_file
-            if not is_narrowed or "certificate verify failed" not in str(error):
+            trusts_only_first_hosts_ca = full_ca_file and options["sslrootcert"] != full_ca_file
+            if not trusts_only_first_hosts_ca or "certificate verify failed" not in str(error):
                 raise
         self._options["sslrootcert"] = full_ca_file  # this server has another CA than the first
         return await self._dial(**destination)
@@ -273,16 +279,15 @@ class PostgresqlPath:
         )
 
     async def _release(self, connection: Connection, is_reusable: bool) -> None:
+        """Return a connection to the pool after a write, or close it."""
         if self._connects_for_each_write:
             await connection.close()
         elif is_reusable:
             self._pool.give(connection)
-            if (
-                not self._has_no_deadline and self._budgets.budget_of(connection).is_exhausted
-            ):  # the other paths need some room too
-                await self.close()
+            if not self._has_no_deadline and self._budgets.budget_of(connection).is_exhausted:
+                await self.close()  # closes only the idle connections, to leave room in the budget for the other paths
         else:
-            # Reconnect after any error, so that the proxy chooses again: a standby would answer 25006 forever.
+            # Reconnect after any error, so that the proxy chooses again: a standby would stay read-only.
             self._pool.drop()
             await connection.close()
 

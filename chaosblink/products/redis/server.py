@@ -137,7 +137,10 @@ class Redis(_RedisOrSentinel):
 
     @classmethod
     def read(cls, reply: list[Any], instance: Instance, known: Known) -> Answer:
-        """Return the role, master or replica, and the master that the server follows."""
+        """Return the role, master or replica, and the master that the server follows.
+
+        `known` has the platform's servers and accounts. A replica is `attached` while its link to that master is up.
+        """
         role = as_role_reply(reply[0])  # [master, ...], or [slave, its master's host, port, state of the link, ...]
         leader = instance.name if role[0] == "master" else known.name_of(cls.name, str(role[1]), int(role[2]))
         attached = role[0] == "master" or "connected" in role[3:]
@@ -202,13 +205,15 @@ class Redis(_RedisOrSentinel):
         if silent or not watched_by_sentinel:
             who = ", ".join(silent) or "a Sentinel"
             raise PlatformError(f"{who} did not report the sets it watches: the outage bound is unknown")
+        # A view is what one Sentinel reports about one master. The set with the longest timeout decides.
         views = [master for answer in watched_by_sentinel.values() for master in answer.values()]
         down_after_ms = max(
             quorum_down_after_ms([view for view in views if view["name"] == master["name"]]) for master in views
         )
         lost_election_ms = 2 * max(float(master["failover-timeout"]) for master in views)
         min_replicas = max(map(self._min_replicas_to_write, self.instances()))
-        replicas_after_failover = min(len(self.members(number)) for number in self.sets()) - 2  # both masters
+        smallest_set = min(len(self.members(number)) for number in self.sets())
+        replicas_after_failover = smallest_set - 2  # without the dead master and the promoted replica
         needs_old_master = min_replicas > max(replicas_after_failover, 0)
         rejoin_ms = self.rejoin_ms if needs_old_master else 0.0
         if rejoin_ms is None:
@@ -254,7 +259,8 @@ class Redis(_RedisOrSentinel):
         """Return what a set lacks; empty when it is complete."""
         if not replicas:
             return f"set {master.ordinal + 1}: {master.name} has no replica, so it cannot fail over"
-        [role] = map(as_role_reply, self.reply(master) or [[""]])  # a silent server has the empty role
+        # A master's reply to ROLE is [master, its offset, its online replicas]. A silent server gets the empty role.
+        [role] = map(as_role_reply, self.reply(master) or [[""]])
         online = len(role[2]) if role[0] == "master" else 0
         if online != len(replicas):
             return f"set {master.ordinal + 1}: {online} of {len(replicas)} replicas are online at {master.name}"
@@ -323,26 +329,24 @@ class Sentinel(_RedisOrSentinel):
 
     @classmethod
     def read(cls, reply: list[Any], _instance: Instance, known: Known) -> Answer:
-        """Report no leader for a set that the Sentinel does not know."""
-        sets = [words[-1] for words in cls.asks(known).commands]
+        """Return the master that the Sentinel names for each set; empty for a set that it does not know."""
+        sets = [words[-1] for words in cls.asks(known).commands]  # each command ends in a set's name
         seen = [known.name_of("redis", str(master[0]), int(master[1])) if master else "" for master in reply]
         return Answer("active", dict(zip(sets, seen, strict=True)))
 
     def healthy(self, instance: Instance) -> bool:
-        """With an administrator, it must also consider no master down."""
+        """Return whether a Sentinel works. With an administrator's account, it must also consider no master down."""
         if not self._redis.has_administrator:
             return super().healthy(instance)
         masters = self.masters(instance)
         return bool(masters) and all(master["flags"] == "master" for master in masters.values())
 
     def examine(self) -> RedundancyFindings:
-        """With an administrator, they must also agree."""
+        """Return what keeps the Sentinels from full redundancy. With an administrator's account, they must agree."""
         findings = super().examine()
-        return (
-            self.agreement(self._redis.masters())
-            if self._redis.has_administrator and not findings.troubles
-            else findings
-        )
+        if self._redis.has_administrator and not findings.troubles:
+            return self.agreement(self._redis.masters())
+        return findings
 
     def obstacles(self, instance: Instance) -> list[str]:
         """Ask whether enough Sentinels are left for a failover."""

@@ -2,7 +2,10 @@
 
 `chaosblink describe` calls `ask_port` with a `Door`, which is a container's port and the passwords in its environment,
 and gets the server's report as a `Told`. `chaosblink check` calls `why_unsupported`, `compare_replicas` and
-`compare_sentinels`; the last two return as `Members` where the cluster differs from the file.
+`compare_sentinels`. The platform file is the user's list of their servers, and `servers` are those of one entry in it.
+
+The two comparisons return `Members`: the addresses that the file does not list, and sentences on other problems. An
+empty `Members()` means that there is nothing to report.
 """
 
 from __future__ import annotations
@@ -24,8 +27,11 @@ NO_PASSWORD = "it needs a password that its container does not show"
 
 
 def ask_port(door: Door, component: str) -> Told | None:
-    """Return what the server behind a port says, with the first account that it accepts."""
-    refusal = None
+    """Return what the server behind a port says, with the first account that it accepts; None if no Redis answers.
+
+    The report names the password's `source`, such as `container:VARIABLE`, and never the password.
+    """
+    refusal = None  # the report for a server that accepts none of the passwords
     for source, password in {"": "", **door.secrets}.items():  # first without a password
         options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), ASK_TIMEOUT_S)
         options |= {"password": password or None, "decode_responses": True, "retry": Retry(NoBackoff(), 0)}
@@ -59,7 +65,11 @@ def _ask_server(connection: redis.Redis) -> Told:
 
 
 def with_watched_master(sentinel: Told, servers: list[Told]) -> Told:
-    """Return a Sentinel's report, completed with the name and the timeout under which it watches these servers."""
+    """Return a Sentinel's report, completed with the name and the timeout under which it watches these servers.
+
+    A Sentinel may watch several masters, and ours is the one whose run id is among the servers'. If we know no run id,
+    any may be ours. A Sentinel that watches only others is an `outsider`, and is left out of the file.
+    """
     run_ids = {report.identity for report in servers if report.identity}
     timeouts_s = {
         name: timeout_s for name, (runid, timeout_s) in sentinel.facts.items() if runid in run_ids or not run_ids
@@ -72,7 +82,7 @@ def with_watched_master(sentinel: Told, servers: list[Told]) -> Told:
 
 
 def why_unsupported(servers: RunningServers) -> str:
-    """Return why the first server's mode cannot be tested."""
+    """Return why the first server's mode cannot be tested; empty if it can."""
     with servers.client(first := servers.instances()[0]) as connection:
         info = connection.info()
     if info.get("cluster_enabled"):
@@ -86,12 +96,12 @@ def why_unsupported(servers: RunningServers) -> str:
 def compare_replicas(servers: RunningServers) -> Members:
     """Compare the file with the servers that the Sentinels could promote. Run ids are the same under any address."""
     sentinels = servers.neighbour("sentinel")
-    names_by_run_id = {}  # the servers' names by run id
+    names_by_run_id = {}
     for instance in servers.instances():
         with servers.client(instance) as connection:
             names_by_run_id[str(connection.info("server")["run_id"])] = instance.name
     master_name = sentinels.service.value("master")
-    unlisted = {}
+    unlisted = {}  # by run id: the address of each server that could be promoted, and is not in the file
     problems = []
     for sentinel in sentinels.instances():
         with sentinels.client(sentinel) as connection:
@@ -102,14 +112,14 @@ def compare_replicas(servers: RunningServers) -> Members:
             str(master["runid"]) not in names_by_run_id and not names_by_run_id.keys() & alive.keys()
         )
         if watches_other_servers:
-            return Members()  # the store's own check names the master that they watch instead
+            return Members()  # another check reports this, and names the master that they watch instead
         for runid, entry in alive.items():
             if runid not in names_by_run_id and entry.get("slave-priority") != 0:
                 unlisted[runid] = authority(entry["ip"], entry["port"])
         if unseen := [server for runid, server in names_by_run_id.items() if runid not in alive]:
             cause = "so it cannot promote that server; check the address that the server announces"
             problems.append(f"{sentinel.name} does not see {', '.join(unseen)}, {cause}")
-    return Members(sorted(unlisted.values()), problems[:1], may_be_temporary=True)
+    return Members(unlisted=sorted(unlisted.values()), problems=problems[:1], may_be_temporary=True)
 
 
 def compare_sentinels(servers: RunningServers) -> Members:
@@ -117,19 +127,19 @@ def compare_sentinels(servers: RunningServers) -> Members:
     instances = servers.instances()
     master_name = servers.service.value("master")
     for instance in instances:
-        with (
-            servers.client(instance) as connection,
-            suppress(redis.ResponseError),
-        ):  # Redis's check names a wrong master
+        # A Sentinel answers with an error if the master's name is wrong. The check of the Redis servers reports that.
+        with servers.client(instance) as connection, suppress(redis.ResponseError):
             peers = [entry for entry in connection.sentinel_sentinels(master_name) if _is_alive(entry)]
-            if len(peers) + 1 < len(instances):
+            surplus = len(peers) + 1 - len(instances)  # how many more Sentinels there are than the file names
+            if surplus < 0:
                 knows = f"{instance.name} knows {len(peers)} other Sentinels, but the file names {len(instances) - 1}"
                 return Members(
                     problems=[f"{knows}; they must watch one master and reach each other"], may_be_temporary=True
                 )
-            if surplus := len(peers) + 1 - len(instances):
+            if surplus > 0:
                 unlisted = [entry for entry in peers if not any(_is_entry_of(server, entry) for server in instances)]
-                return Members([authority(entry["ip"], entry["port"]) for entry in unlisted or peers][:surplus])
+                addresses = [authority(entry["ip"], entry["port"]) for entry in unlisted or peers]
+                return Members(unlisted=addresses[:surplus])
     return Members()
 
 

@@ -4,7 +4,10 @@ Without that quorum, no standby can take the leader's key. Patroni's API does no
 looks for it. The user may name it as `etcd` in the *entry*, PostgreSQL's section of their platform file.
 
 `check_quorum` is part of the conformance rule `postgresql-quorum`. It yields a text if the next failover would fail, a
-`Risk` if only a later one would, and raises `NotChecked` if it cannot tell.
+`Risk` if only a later one would, and raises `NotChecked` if it cannot tell. `Unexamined` is a caveat for the report.
+
+`Servers` is the rule's view of one primary and its standbys; `answers` has each of them, and `read` calls a reader
+only once for all rules. `Postgresql` is their component, whose `service` has the entry's keys and account.
 """
 
 from __future__ import annotations
@@ -64,7 +67,7 @@ class _Voter:
 
 
 def check_quorum(servers: Servers) -> Found:
-    """Yield each server without whose machine too few voters are left."""
+    """Yield a finding for each database server whose machine would take etcd's quorum with it."""
     if _is_kubernetes(servers):
         yield Unexamined("whether Kubernetes' API, which is Patroni's store, outlives a whole node")
         return
@@ -84,7 +87,7 @@ def check_quorum(servers: Servers) -> Found:
             )
             yield why if server == servers.leader else Risk(why)
         elif server == servers.leader and sum(bool(voter.is_healthy) for voter in surviving) < needed:
-            # The quorum depends on voters that we cannot reach.
+            # Enough voters would survive the primary, but only if we count those that give us no answer.
             if _has_quorum_elsewhere(servers, voters):
                 continue
             silent = ", ".join(voter.name for voter in surviving if not voter.is_healthy)
@@ -99,9 +102,8 @@ def _is_kubernetes(servers: Servers) -> bool:
 
 def _has_quorum_elsewhere(servers: Servers, voters: list[_Voter]) -> bool:
     """Return whether etcd has a quorum in containers or pods of its own. A member is healthy only with a quorum."""
-    if _where_servers_run(servers.component) not in (CLUSTER, CONTAINERS) or not any(
-        voter.is_healthy for voter in voters
-    ):
+    runs_in_containers = _where_servers_run(servers.component) in (CLUSTER, CONTAINERS)
+    if not runs_in_containers or not any(voter.is_healthy for voter in voters):
         return False
     return not any(is_machine_of(servers, servers.leader, voter.host) for voter in voters)
 
@@ -120,19 +122,15 @@ def _read_voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
     """
     service = servers.service
     hosts = {server.address for server in servers.instances() if server.address}
-    if (
-        not service.has("etcd")
-        and _where_servers_run(servers) == CONTAINERS
-        and (voters := _voters_seen_by_primary(servers, leader))
-    ):
+    can_ask_container = not service.has("etcd") and _where_servers_run(servers) == CONTAINERS
+    if can_ask_container and (voters := _voters_seen_by_primary(servers, leader)):
         return voters
     usual_addresses = [Address(_PORT, host) for host in sorted(hosts)] if len(hosts) > 1 else []
     with ThreadPoolExecutor(9) as pool:
         for address, listing in _member_lists(service, pool, usual_addresses):
             if members := [each for each in listing.get("members", ()) if not each.get("isLearner")]:
-                return list(
-                    pool.map(partial(_ask_for_health, service, address, listing["header"].get("member_id")), members)
-                )
+                answering_member_id = listing["header"].get("member_id")
+                return list(pool.map(partial(_ask_for_health, service, address, answering_member_id), members))
     if service.has("etcd"):
         how = "check that address; if etcd demands a client certificate, add etcd_cert and etcd_key to the account"
         raise NotChecked("no etcd lists its members at the entry's `etcd`", how)
@@ -143,11 +141,13 @@ def _read_voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
 def _member_lists(
     service: Service, pool: ThreadPoolExecutor, usual_addresses: list[Address]
 ) -> Iterator[tuple[Address, Row]]:
-    """Yield each address with its list of members. The login goes to one etcd, and only if the user has named it."""
+    """Yield each address with its list of members, which is empty if no etcd answers there.
+
+    If an etcd demands a login, we send the password only to that one, and only if the user has named its address.
+    """
     try:
-        yield from pool.map(
-            partial(_ask_for_members, service), configured_addresses(service, "etcd") or usual_addresses
-        )
+        addresses = configured_addresses(service, "etcd") or usual_addresses
+        yield from pool.map(partial(_ask_for_members, service), addresses)
     except EtcdNeedsLogin as refusal:
         if not all(map(service.has, ("etcd", "etcd_username", "etcd_password"))):
             raise
@@ -158,7 +158,8 @@ def _member_lists(
 def _voters_seen_by_primary(servers: Postgresql, leader: Instance) -> list[_Voter]:
     """Return the voters as the primary's container sees them.
 
-    The result is empty if one is on the loopback, which may be this container or one that shares its network.
+    The result is empty if a voter is on the loopback. We then cannot tell whether it runs in the primary's container,
+    or in another that shares its network.
     """
     with suppress(ValueError):
         asked_host, members = json.loads(
@@ -185,11 +186,11 @@ def _as_voter(member: Row, asked_host: str, is_healthy: bool | None) -> _Voter:
 def _ask_for_health(service: Service, listed_by: Address, listed_by_id: str, member: Row) -> _Voter:
     """Ask a member for its health.
 
-    The member that gave us the list may be behind a forwarded port, so its working address is used again. One that has
-    never started has no address for clients.
+    `listed_by` and `listed_by_id` are the address and the id of the member that gave us the list. That member may be
+    behind a forwarded port, so we ask it at the same address again.
     """
     unhealthy = _as_voter(member, listed_by.host, is_healthy=False)
-    if not member.get("clientURLs"):
+    if not member.get("clientURLs"):  # it has never started
         return unhealthy
     announced = Address.parse(member["clientURLs"][0])
     listens_on_loopback = is_loopback(announced.host)

@@ -5,7 +5,12 @@ conformance rules call the public methods. A `Finding` is a reason with an optio
 failover survives, and `NotChecked` means that we cannot tell. Anything else that is yielded is a caveat.
 
 The base class `Manager` provides `state(server)` (settings and statistics from SQL), `senders` (pg_stat_replication),
-and `candidates` (the standbys for which `why_not_eligible` is None). `servers.answers` has every listed server.
+`standbys` (those in service), `candidates` (those for which `why_not_eligible` is None) and `ineligible` (the others).
+`state(server).manager` is empty if no Patroni has a session on that server.
+
+A *server* is one that the user's platform file lists, and `servers.answers` has them all. A *member* is a record in
+Patroni's own list, which may have more. Each Patroni's API has three *pages*: `/patroni` (its own status), `/cluster`
+(the members) and `/config` (the dynamic configuration). The last two describe the whole cluster, so any copy will do.
 """
 
 from __future__ import annotations
@@ -57,6 +62,7 @@ class Patroni(Manager):
         if self.servers.is_endpoint:
             raise NotChecked("Patroni's API is not behind the endpoint", NEEDS_ADMINISTRATOR)
         with_patroni = [server for server in answering_servers(self.servers) if self.state(server).manager]
+        # 1. Ask at the addresses that the user has named, or else at Patroni's usual port.
         configured = configured_addresses(self.servers.component.service, "patroni_api")
         pages: dict[Instance, Row] = {}
         for address in configured or [Address(PATRONI_PORT)]:
@@ -65,6 +71,7 @@ class Patroni(Manager):
         if not pages:
             read_errors = self.servers.gaps
             raise read_errors[0] if read_errors else NotChecked("Patroni's API does not answer", _NAME_THE_API_FIX)
+        # 2. Ask the remaining servers at the URLs that the list of members has for them.
         members = next(iter(pages.values()))["/cluster"].get("members", [])
         for server in with_patroni:
             if server not in pages and (url := self._find_member(members, server).get("api_url")):
@@ -90,15 +97,19 @@ class Patroni(Manager):
             raise NotChecked(f"Patroni's API does not answer on {server.name}", _NAME_THE_API_FIX)
         return self._pages[server]["/patroni"]
 
+    def _cluster_wide_page(self, path: str) -> Row:
+        """Return `/cluster` or `/config` from the first Patroni that has answered."""
+        return next(iter(self._pages.values()))[path]
+
     @property
     def _members(self) -> list[Row]:
-        return list(next(iter(self._pages.values()))["/cluster"]["members"])
+        return list(self._cluster_wide_page("/cluster")["members"])
 
     @cached_property
     def _config(self) -> Row:
         """The dynamic configuration. Each data directory has a copy, which may be a cycle older."""
         try:
-            return next(iter(self._pages.values()))["/config"]
+            return self._cluster_wide_page("/config")
         except NotChecked:
             if copy := self.state(self.servers.leader).patroni_dynamic_json:
                 return dict(json.loads(copy))
@@ -111,10 +122,11 @@ class Patroni(Manager):
                 name = super().name_of(server)
         if named := [each for each in members if each["name"] == name or server.is_at(each["name"])]:
             return named[0]
-        ports = server.port, server.own_port
+        ports = server.port, server.own_port  # they differ if we reach the server through a forwarded port
         at_address = [each for each in members if each.get("port") in ports and runs_on(server, each.get("host", ""))]
         if server in self.servers.leaders:
             at_address += [each for each in members if each["role"] == "leader"]
+        # Prefer a member with the port at which we reach the server.
         return min(at_address, key=lambda each: each.get("port") != server.port, default={})
 
     def _member(self, server: Instance) -> Row:
@@ -154,7 +166,8 @@ class Patroni(Manager):
     def _patronictl_step(self, verb: str, *options: str) -> str:
         """Return a step that names this cluster, because patronictl would take its caller's default.
 
-        Patroni sets cluster_name to its scope. No reading shows the group that Citus needs besides.
+        Patroni sets cluster_name to its scope. With Citus, the command also needs a group, which we cannot read. We
+        then describe the step in words, as we do for a name that is not safe to paste into a shell.
         """
         leader = self.servers.leader
         settings = self.state(leader).settings
@@ -179,7 +192,10 @@ class Patroni(Manager):
         return bool(silent_s > int(self._config.get("ttl", PATRONI_DEFAULTS["ttl"])))
 
     def why_not_eligible(self, standby: Instance) -> Finding | None:
-        """Return why Patroni would not promote this standby; None if it is a candidate."""
+        """Return why Patroni would not promote this standby; None if it is a candidate.
+
+        A candidate takes part in the race, is not too far behind, and in synchronous mode surely has every commit.
+        """
         return self._why_out_of_race(standby) or self._why_behind(standby) or self._why_not_trusted(standby)
 
     def _why_out_of_race(self, standby: Instance) -> Finding | None:
@@ -187,7 +203,8 @@ class Patroni(Manager):
         if not self.state(standby).manager:
             return Finding("has no Patroni")
         if not self._member(standby) and len(self._members) >= len(self.servers.answers):
-            # Its member may be listed under a name that we may not read. This raises NotChecked if so.
+            # There are enough members, so one of them may be this standby under a name that we do not know. That name
+            # is in primary_conninfo. This call raises NotChecked if our account may not read that setting.
             self.state(standby).setting("primary_conninfo")
         if not self._member(standby) or self._has_lost_its_store(standby):
             return Finding("is missing from Patroni's store", "look for the cause in Patroni's log there")
@@ -198,7 +215,11 @@ class Patroni(Manager):
         return None
 
     def _excluding_tag(self, standby: Instance, flag: str, priority: str, since: tuple[int, int]) -> str:
-        """Return the tag that excludes a standby: the `flag`, or else a `priority` of 0 from version `since` on."""
+        """Return the tag that excludes a standby; empty if none does.
+
+        Patroni has two tags for one purpose: a `flag` such as `nofailover`, and from version `since` on a `priority`
+        such as `failover_priority: 0`. If the flag is set at all, even to false, it decides.
+        """
         tags = self._status(standby).get("tags", {})
         if tags.get(flag) is not None:
             return flag if tags[flag] else ""
@@ -231,6 +252,7 @@ class Patroni(Manager):
         voters = [each["name"] for each in self._members if each["role"] in _SYNCHRONOUS_ROLES]
         if self._is_quorum_mode and voters:
             # A commit is on `per_commit` voters, so any group larger than the remaining voters includes one of them.
+            # With 3 voters and `ANY 1`, all 3 must vote; with `ANY 2`, 2 are enough.
             per_commit = StandbyNames.parse(self.state(self.servers.leader).settings[SYNC_STANDBY_NAMES]).needed
             needed = len(voters) - per_commit + 1
             votes = sum(
@@ -258,7 +280,7 @@ class Patroni(Manager):
         section = self._config.get("postgresql") or {}
         yield from known.PATRONI_DYNAMIC.not_understood(self._config)
         yield from known.doubts_in_patroni_section(section)
-        yield from known.PATRONI_STATUS.not_understood(next(iter(self._pages.values()))["/cluster"])
+        yield from known.PATRONI_STATUS.not_understood(self._cluster_wide_page("/cluster"))
         for server, pages in self._pages.items():
             yield from known.PATRONI_STATUS.not_understood(pages["/patroni"], server.name)
             if server in self.candidates and _is_on(pages["/patroni"].get("tags", {}).get("nostream")):
@@ -287,7 +309,7 @@ class Patroni(Manager):
         if not (patroni_yml := self._patroni_yml(leader)):
             yield Unexamined("what the primary's patroni.yml says about a rewind")
             patroni_yml = PatroniFile()
-        section = (self._config.get("postgresql") or {}) | patroni_yml.settings
+        section = (self._config.get("postgresql") or {}) | patroni_yml.settings  # the local file takes precedence
         if section.get(COPIES_IF_DIVERGED):
             return  # Patroni then copies a diverged server anew, and needs no rewind
         if patroni_yml.rewind_user_lacks and section.get(USES_REWIND) and not section.get(COPIES_IF_REWIND_FAILS):
@@ -310,6 +332,7 @@ class Patroni(Manager):
     def unlisted_members(self) -> list[str]:
         """Return the members that Patroni lists, but the user's platform file does not."""
         listed = {self._member(server).get("name") for server in self.servers.answers}
+        # A listed server that we could not match with its member must not make that member count as unlisted.
         surplus = max(0, len(self._members) - len(self.servers.answers))
         return [each["name"] for each in self._members if each["name"] not in listed][:surplus]
 
@@ -350,15 +373,15 @@ class Patroni(Manager):
                 "its strict form also needs two standbys"
             )
         streaming = {row["application_name"] for row in self.senders}
-        direct = [server for server in self.standbys if self.name_of(server) in streaming]
-        eligible = [
-            server for server in direct if not self._excluding_tag(server, "nosync", "sync_priority", since=(4, 1))
+        on_primary = [server for server in self.standbys if self.name_of(server) in streaming]  # none that cascades
+        pickable = [
+            server for server in on_primary if not self._excluding_tag(server, "nosync", "sync_priority", since=(4, 1))
         ]
         one_cannot_lead = any(
             server in self.ineligible or self.why_slow(server) or self._lag_bytes(server) > MAX_CAUGHT_UP_LAG_BYTES
-            for server in eligible
+            for server in pickable
         )
-        if not eligible or one_cannot_lead or any(map(has_stalled, self.senders)):
+        if not pickable or one_cannot_lead or any(map(has_stalled, self.senders)):
             return (
                 "synchronous_mode could stop failovers now; first have a standby that keeps up and may lead, "
                 "and put the tag nosync only on those that do not"
