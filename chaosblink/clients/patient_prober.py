@@ -34,6 +34,7 @@ class PatientProber(Prober):
     async def run(self, first_due: int, stopping: asyncio.Event) -> None:
         """Write from `first_due` (monotonic ns) until `stopping` is set; a write that is then still open is unknown."""
         preparing = asyncio.create_task(self._client.open())
+        # The connections take turns: each writes once in an interval, and their starts are spread evenly over it.
         apart_ns = round(self._spec.interval_ms * 1e6) // self._spec.connections
         first_writes = [first_due + number * apart_ns for number in range(self._spec.connections)]
         loops = [asyncio.create_task(self._write_until_stopped(due, stopping)) for due in first_writes]
@@ -49,7 +50,7 @@ class PatientProber(Prober):
         await self._client.close()
 
     async def _write_until_stopped(self, due: int, stopping: asyncio.Event) -> None:
-        """Write over one connection until `stopping` is set, the first_due time at `due`."""
+        """Write over one connection until `stopping` is set, starting at `due`."""
         usual_interval_ns = round(self._spec.interval_ms * 1e6)
         burst_ends = 0
         while True:

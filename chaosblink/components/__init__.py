@@ -52,12 +52,16 @@ def platform_file_kinds() -> list[str]:
 
 
 def entry_class(name: str) -> type[Entry]:
-    """Return a component's `Entry` class. For a store, that is a new subclass which adds its `options`."""
+    """Return the class that says which keys a component's section of a platform file takes.
+
+    A plug-in may register only a store, under `chaosblink.stores`. That store's `options` are then further keys.
+    """
     declared = SERVER_CLASSES[name].entry
-    is_store = name not in installed("components") and not other_servers.class_of(name)
-    options = load("stores", name).options if is_store else {}
+    is_registered_as_store = name not in installed("components") and not other_servers.class_of(name)
+    options = load("stores", name).options if is_registered_as_store else {}
     option_settings = {key: Setting("one line of text", default=default) for key, default in options.items()}
-    return type(declared.__name__, (declared,), {"settings": {**option_settings, **declared.settings}})
+    all_settings = {**option_settings, **declared.settings}
+    return type(declared.__name__, (declared,), {"settings": all_settings})  # the subclass, under the same name
 
 
 def server_classes_of(target: Target) -> Mapping[str, type[Server]]:

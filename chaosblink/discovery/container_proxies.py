@@ -26,12 +26,17 @@ class ProposedService(NamedTuple):
 
 
 def propose_service(servers: list[ContainerServer], other_containers: list[RunningContainer]) -> ProposedService:
-    """Return a proxy's port that is shown to lead to the leader, or else one that may, or else every server's own."""
+    """Return a proxy's port that is shown to lead to the leader, or else one that may, or else every server's own.
+
+    1. A port is proven if several new connections through it all reach our cluster's leader.
+    2. A port that leads to a follower or to another cluster is ruled out.
+    3. A port that names no cluster is a guess, if it is usual for the product, or if we cannot test any port.
+    """
     kind = servers[0].report.kind
     usual_ports = (servers[0].port, *components.SERVER_CLASSES[kind].signs().pooler_ports)
     with_account = next((server for server in servers if server.report.account), servers[0])
     our_cluster = with_account.report.cluster
-    can_test_proxies = bool(our_cluster)  # without that id, we could not log in
+    can_test_proxies = bool(our_cluster)  # a proxy's answer must be compared with this id
     first_guess = None
     for proxy, port in _proxy_ports(other_containers, usual_ports):
         address = proxy.reached_at(port)

@@ -78,8 +78,9 @@ def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[st
     """
     try:
         fault = create_fault(target, entry.fault, entry.arguments, entry.ttl)
-        ended_at = None  # stands for now
-        if traits.of_fault(entry.fault).disk and hasattr(fault, "restore"):
+        ended_at = None  # without a time, `add_event` takes the present one
+        is_disk_fault = traits.of_fault(entry.fault).disk and hasattr(fault, "restore")
+        if is_disk_fault:
             ended_at, recovery_notes = _restore_disk(target, fault, entry)
             notes.extend(recovery_notes)
         else:
@@ -90,7 +91,7 @@ def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[st
         within_s = HEAL_TIMEOUT_S * (_PODS_TAKE_LONGER if faults.needs_cluster(entry.fault) else 1)
         until(lambda: not fault.residue(entry.victims), within_s, f"nothing is left of {entry.id}")
         has_platform_file = isinstance(target, Target) and target.parts
-        if has_platform_file:  # which may name a command for restarted servers
+        if has_platform_file:  # the user's description of their servers may name a command to run after a restart
             from chaosblink.injection.after_start import run_for_restarted_pods  # late, to keep a guardian small
 
             run_for_restarted_pods(target, entry)
@@ -103,6 +104,7 @@ def _restore_disk(target: Platform, fault: Any, entry: journal.Entry) -> tuple[i
     """End a disk fault, and wait until its victims work. Return when the fault ended (ns), and notes for the user."""
     from chaosblink.injection.prompting import forcing_writes  # late, to keep a guardian small
 
+    # A server notices that its disk works again only when it next writes to it.
     with forcing_writes(target, entry.fault, [victim.instance for victim in entry.victims], is_full=False):
         ended_at, notes = fault.restore(entry.effect())
     return ended_at, notes

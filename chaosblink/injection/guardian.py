@@ -150,6 +150,7 @@ def guard_fault(entry_file: Path, opened: Callable[[str], Platform] | None = Non
 def removing_secrets(state: Path, *folders: Path) -> Iterator[None]:
     """Remove a run's folders with secrets after the block, even if this process is killed inside it.
 
+    A shell waits on a pipe from this process. If the pipe closes without a line, the shell starts the removal.
     While a fault is open, its guardian needs the secrets. A process that outlives this one then removes them later.
     """
     sleeping_shell = subprocess.Popen(

@@ -3,6 +3,10 @@
 Each is a `HostedFault`, which acts through a shell on the victim's host. The engine's general faults (`ServerFault`)
 are wrapped to become one. A managed service allows only its failover. A refusal is a line that says why a fault is
 impossible, or empty if it is possible.
+
+`self.target` is the platform. Its `cannot(name)` returns its own refusal of a fault, and its `parts` are the entries of
+the platform file, by component (kind of server). The *basic* faults are `kill`, `stop`, `pause` and `isolate`. Others
+build on one of them: `lag`, for example, is possible only where `isolate` is.
 """
 
 from __future__ import annotations
@@ -36,7 +40,9 @@ class HostsDriver(faults.Driver):
         if self.target.parts.managed or (fault_class := _class_of(name)) is None:
             return str(self.target.cannot(name))
         basic = fault_class.builds_on
-        return rename_fault_in(self.target.cannot(basic), basic, name) if basic else ""
+        if not basic:
+            return ""
+        return rename_fault_in(self.target.cannot(basic), basic, name)  # "isolate needs nft" becomes "lag needs nft"
 
     def refusal_for(self, name: str, component: str) -> str:
         """Return why one component's servers do not allow a fault, for example because a host lacks a program."""
@@ -50,13 +56,13 @@ class HostsDriver(faults.Driver):
         for server in servers.values():
             if why := fault_class.refusal(server):
                 return why
-        # for a full disk, the server must be able to write
+        # A fault of the disk is refused if the server's settings keep it from noticing that fault.
         return prompting.why_disk_unaffected(self.target, name, servers)
 
     def warnings(self) -> list[str]:
         """Return, without repetitions, why faults are impossible for the servers that keep data.
 
-        A fault that needs a consent of its own is left out, because checking for it may load kernel modules.
+        A fault that the user must ask for (`on_request`) is left out, because checking for it may load kernel modules.
         """
         stores = [component for component, part in self.target.parts.items() if part.product.has_data]
         if not stores:
@@ -66,6 +72,7 @@ class HostsDriver(faults.Driver):
         return list(dict.fromkeys(why for why in refusals if why))
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
+        """Return the fault of that name, with a time to live of `ttl` seconds; FaultError if hosts lack it."""
         if name == FAILOVER and self.target.parts.managed:
             return faults.create_from_class(name, Failover, self.target, arguments)
         if (fault_class := _class_of(name)) is None:
@@ -85,11 +92,12 @@ def _class_of(name: str) -> type[HostedFault] | None:
     """Return the class that makes a fault on hosts; None if the fault is not possible there."""
     if name == Switchover.name:
         return Switchover
-    if faults.needs(name) is Needs.HOSTS:
+    if faults.needs(name) is Needs.HOSTS:  # it is written for hosts
         return cast("type[HostedFault]", faults.class_of(name))
     if not faults.needs(name):  # it is not installed, or does not say where it works
         return None
     fault_class = faults.class_of(name)
-    # The wrapper never calls the fault's own `inject`. A plug-in's subclass may do more there, so it is not wrapped.
+    # A general fault needs a wrapper, which never calls the fault's own `inject`. A plug-in's subclass may do more in
+    # that method, so it is not wrapped.
     is_ours = fault_class.__module__.startswith("chaosblink.")
     return hosted_class_for(fault_class) if is_ours and issubclass(fault_class, ServerFault) else None

@@ -40,7 +40,7 @@ _NEW_SECRET_WITHIN_S = 5.0
 
 
 def find_unseen_stores(target: Target) -> dict[str, UnseenStore]:
-    """Return the record of each unseen store, by its component."""
+    """Return the record of each unseen store, by its component. While one locks us out, retry for a few seconds."""
     by_store: dict[str, UnseenStore] = {}
 
     def no_store_locks_us_out() -> bool:
@@ -60,7 +60,8 @@ def find_unseen_stores(target: Target) -> dict[str, UnseenStore]:
 
 def _why_unseen(target: FileTarget, store: Store) -> UnseenStore | None:
     """Return why a store is unseen; None if the platform file still fits it."""
-    errors = ""
+    errors = ""  # the texts of all errors that we get while asking
+    # 1. The service may lead to a server that the file does not list. Asking it may also show that we are locked out.
     try:
         if not store.service.has(MANAGED_ENDPOINT) and (moved := store.unlisted_leader()):
             why = (
@@ -71,7 +72,9 @@ def _why_unseen(target: FileTarget, store: Store) -> UnseenStore | None:
         return {"why": str(reason), "errors": [*store.lockout_reasons]}
     except Exception as error:  # client libraries raise their own types; the clients record any outage
         errors = str(error)
-    # Ask the store's servers, and those that belong to it, such as its pooler.
+
+    # 2. Our password or CA may be out of date. Ask the store's servers and its helpers, such as its pooler.
+    # An answer's `trouble` says why that server is out of service, and is empty if it works.
     related = [
         component for component in store.spec.services if components.store_served_by(component) == store.server.name
     ]
@@ -81,6 +84,8 @@ def _why_unseen(target: FileTarget, store: Store) -> UnseenStore | None:
         errors += "".join(f"\n{answer.trouble}" for answer in answers.values())
     if locked_out := _lockout_record(target, store, errors):
         return locked_out
+
+    # 3. The servers that are out of service may have been replaced.
     for servers, answers in answers_by_group.items():
         if replaced := _replacement_record(target, servers, answers):
             return replaced
@@ -89,6 +94,7 @@ def _why_unseen(target: FileTarget, store: Store) -> UnseenStore | None:
 
 def _lockout_record(target: Target, store: Store, errors: str) -> UnseenStore | None:
     """Return a record if the errors show that our password or our CA is out of date; otherwise None."""
+    # A product lists the patterns of its error messages, each with a remedy. We need those about a wrong account.
     wrong_password = [
         pattern for pattern, remedy in store.server.advice().remedies.items() if remedy == WRONG_ACCOUNT_REMEDY
     ]
@@ -117,10 +123,12 @@ def _replacement_record(target: FileTarget, servers: Server, answers: dict[Insta
         return None
     # `new` are the members that the working servers know and the file does not; `dropped` is the reverse.
     new, dropped = compare_members(servers, [one for one in servers.instances() if one not in away])
-    if dropped != away:
+    if dropped != away:  # a server that is away but still a member is an ordinary outage
         return None
-    tolerated_unlisted = target.parts[servers.name].written.get(UNLISTED, 0)
-    if len(new) - tolerated_unlisted < len(away):
+    # The file may declare a number of members that it does not name. Those are no replacements.
+    declared_unlisted = target.parts[servers.name].written.get(UNLISTED, 0)
+    has_enough_replacements = len(new) - declared_unlisted >= len(away)
+    if not has_enough_replacements:
         return None
     with suppress(PlatformError):  # its machine is gone
         still_runs = any(map(target.lifetime, away))
@@ -162,9 +170,10 @@ def incomplete_if_inconclusive(
 ) -> FinalRead:
     """Mark the final read of an unseen store as incomplete, if a write that is missing from it would prove no loss.
 
+    A final read lists the ids that one server holds at the end. If it is incomplete, a promise about loss is unknown.
     `earlier_writes` are the writes from before the maintenance.
     """
-    component = read.store.partition("-")[0]
+    component = read.store.partition("-")[0]  # `redis` for `redis-2`
     record = unseen.get(component)
     if not read.complete or not record:
         return read

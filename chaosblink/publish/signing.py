@@ -107,7 +107,10 @@ def _errors_name_original(run: Path, draft: Path) -> Iterator[None]:
 
 
 def seal(draft: Path, folder: Path, files: dict[str, str], decision: Decision, key: Path) -> None:
-    """Sign the folder's `files` and those of its draft, and then move the draft's changes into it."""
+    """Sign the folder's `files` and those of its draft, and then move the draft's changes into it.
+
+    `files` has the digest of each file, by its name. Where the draft has a file too, the draft's digest is signed.
+    """
     written = {file.name: digest(file) for file in draft.iterdir() if file.is_file()}
     signed = {name: sha256 for name, sha256 in (files | written).items() if not is_litter(name, sha256)}
     signature.sign(draft, Statement(decision, signed, digests_with_lf(draft, signed)), key)

@@ -60,6 +60,7 @@ class ClusterReports:
 
     @property
     def worst(self) -> ConformanceReport:
+        """The report whose verdict stands for the whole call."""
         return self.worst_first[0]
 
     @property
@@ -84,7 +85,10 @@ class ClusterReports:
         return "\n\n".join(["\n".join([*self._rows(), self.counts]), *details])
 
     def write(self, folder: Path) -> Path:
-        """Write the four files, and return the page. `remove_earlier_answer` looks for the JSON, so it comes first."""
+        """Write the four files, and return the page.
+
+        The JSON is written first, so that `remove_earlier_answer` also recognises an answer that was cut short.
+        """
         try:
             folder.mkdir(parents=True, exist_ok=True)
         except OSError as error:

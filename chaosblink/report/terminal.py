@@ -1,7 +1,9 @@
 """Prints the summary of a chaos run in the terminal. `view` and `fault_view` decide what it says.
 
 A promise is an assertion about an experiment. A `Diagnosis` explains several that broke together; any other promise
-that was not kept is printed with its plain reason. A `Note` is a text with the verdict whose colour it takes.
+that was not kept is printed with its plain reason. A `Note` has a `text`, and takes the colour of the verdict in its
+`look`. A `FaultRow` is one experiment. Its `spent` has the stages of its outage, with their lengths. Its `stages` are
+something else: sentences that say at which stages of the failover its faults hit.
 """
 
 from __future__ import annotations
@@ -110,7 +112,11 @@ def _print_notes(notes: Iterable[Note], console: Console, as_list: bool = False)
 
 
 def _details_to_print(fault: FaultRow) -> list[Note]:
-    """Return what the page folds away, as far as it is asked for or no diagnosis explains the fault."""
+    """Return the details of a fault that are worth printing. The HTML report has them all, folded away.
+
+    `--verbose` prints everything. A fault that failed or is unknown gets its whole story, or only its `stages` if it
+    has a diagnosis. Any other fault gets the story's beginning only if its outage is puzzling, or could not be timed.
+    """
     if is_verbose():
         return fault_details(fault, in_full=True)
     if fault.verdict in (FAIL, UNKNOWN):
@@ -150,6 +156,7 @@ def _failures(summary: Summary) -> list[_Failure]:
     """Return one failure for each diagnosis and for each other reason, the most urgent first."""
     failures = []
     for fault in summary.faults:
+        # A diagnosis covers several promises, and is printed once, in the place of its first.
         by_first_promise = {diagnosis.promises[0]: diagnosis for diagnosis in fault.diagnoses}
         for promise in fault.broken:
             if diagnosis := by_first_promise.get(promise.promise):

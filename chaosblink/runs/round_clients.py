@@ -3,6 +3,9 @@
 A path is one client's route to one store, such as `vault/fresh`. The paths *in focus* lead to the component under
 fault, and time its outage. The *bystanders* show that other stores go on. *Patient* paths have no deadline, and look
 for lost writes and second leaders. The *writers* are the one child process that drives all of these for a round.
+
+A round is one injection of a fault, and a store is a replicated database. The `background` clients, such as the logins,
+run through all rounds, and know the run's `rates`. A `Spec` is the settings file of the writers.
 """
 
 from __future__ import annotations
@@ -53,21 +56,25 @@ def choose(
     target: Target, run: Path, experiment: Experiment, planned: PlannedRound, background: BackgroundClients
 ) -> RoundClients:
     """Return the writers for a round, at the run's rates."""
-    restarts = "-again" * len(planned.false_starts)  # each start of a round writes under its own id
+    # A round may have been given up and started again (`false_starts`). Each start writes under its own id.
+    restarts = "-again" * len(planned.false_starts)
     run_id = f"{run.name}-{planned.experiment}-{planned.round}{restarts}"
     spec = workload.client_spec(
         target, run_id, run / planned.folder, [], background.address_book, experiment.redis_wait
     )
 
+    # A plug-in may choose the paths in focus. Otherwise they are those of the store under fault.
     plugins_focus = extras.for_target(target).focus_paths(experiment.component, experiment.takes_a_node)
     focus = plugins_focus or workload.focus_paths(experiment.component, planned.set)
-    if experiment.component == SERVERS_KEY:  # the fault may hit any server
+    if experiment.component == SERVERS_KEY:  # one of the user's further servers, which any store may depend on
         focus = workload.paths_of_all_stores(spec) or workload.application_paths(spec)
     bystanders = workload.bystander_paths(focus, experiment.also_used, stores.names_on_platform(spec))
     to_users_application = [path for path in workload.application_paths(spec) if path not in focus]
-    patient = storm_plan.patient_paths(spec) if experiment.storm_s else workload.patient_paths(spec, focus)
+    is_storm = bool(experiment.storm_s)  # a storm injects waves of random faults
+    patient = storm_plan.patient_paths(spec) if is_storm else workload.patient_paths(spec, focus)
 
     def allowed_at_run_rates(paths: list[PathSpec]) -> list[PathSpec]:
+        """Drop the paths that the platform does not allow, and give the others the run's intervals."""
         return background.rates.with_intervals(workload.allowed_paths(spec, paths))
 
     focus = allowed_at_run_rates(focus)
@@ -79,6 +86,7 @@ def choose(
 def client_facts(clients: RoundClients, background: BackgroundClients) -> RoundFacts:
     """Return the keys of round.json that describe these writers, and the clients that span all rounds."""
     rates = background.rates
+    set_numbers = [name.partition("-")[2] for name in clients.stores]  # "2" for `redis-2`, and "" for `vault`
     return RoundFacts(
         paths=_path_facts(clients, background),
         patient_paths=[path.path for path in clients.patient],
@@ -87,7 +95,7 @@ def client_facts(clients: RoundClients, background: BackgroundClients) -> RoundF
         offered=rates.total_per_second,
         locust_rate=rates.arrival_rate if background.has_logins else 0,
         pace=rates.pace,
-        one_set=all(name.partition("-")[2] in ("", "1") for name in clients.stores),  # no `STORE-2`: one replica set
+        one_set=all(number in ("", "1") for number in set_numbers),  # no store has a second set of servers
     )
 
 

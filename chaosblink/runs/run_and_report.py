@@ -2,6 +2,10 @@
 
 `run_experiments` is the entry point. It makes one run (a `Session`), or several for `--confirm` and `--find-load`.
 `earlier` names the runs with which the report compares this one, such as the `--baseline`.
+
+A run records everything in its folder. `decide(folder)` reads that folder and returns the run's outcome, with its exit
+`code`. EXIT_BROKEN is the code for a broken promise (an assertion about an experiment). With `--known`, the user lists
+the failures that they accept, and may set a ceiling on how bad each may be.
 """
 
 from __future__ import annotations
@@ -69,9 +73,9 @@ def run_experiments(
         return code
     if decide(folder).grounds.known.above_ceiling:  # a failure of `--known` was worse than that list accepts
         return code
-    if failed_names := reruns.experiments_to_repeat(
-        folder, known=decide(folder).let_pass, compared=bool(earlier.baseline)
-    ):
+    excused_promises = decide(folder).let_pass
+    failed_names = reruns.experiments_to_repeat(folder, known=excused_promises, compared=bool(earlier.baseline))
+    if failed_names:
         progress(f"running again to confirm the failure: {', '.join(failed_names)}")
         failed = [each for each in chosen if each.name in failed_names]
         second_code = _run_once(
@@ -83,7 +87,7 @@ def run_experiments(
 
 
 def _record_unconfirmed_failures(first: Path, repeated: tuple[str, ...]) -> None:
-    """Store which failures of the first run its second run has tried and not confirmed."""
+    """Store in the `first` run's folder which of its failures did not recur, so that they no longer set its code."""
     with circumstances.editing(first) as stored:
         stored.passed_again = not_confirmed(decide(first), decide(reruns.second_run_folder(first)), repeated)
     click.echo(f"The first run failed, and its report stays so: {write_report(first)}")
@@ -104,9 +108,10 @@ def _run_once(
         with open_session(target, experiments, options, terminal.show, folder) as session:
             terminal.expect(session.usual_rounds())
             for name in session.experiments:
-                terminal.decided(session.recording(name).verdicts)
+                recording = session.recording(name)  # this runs the experiment
+                terminal.decided(recording.verdicts)
             _run_plugin_suites(session)
-        if afterwards and not read_run(folder).plan.get("stopped"):
+        if afterwards and not read_run(folder).plan.get("stopped"):  # unless the run has stopped early
             terminal.close()
             with circumstances.failed_until_finished(folder):
                 afterwards(folder)
@@ -124,8 +129,8 @@ def _run_plugin_suites(session: Session) -> None:
         before = own_tests.read(session.folder)
         if (code := try_suite(session)) == EXIT_INTERRUPTED:
             raise KeyboardInterrupt
-        added = {each.result for each in own_tests.read(session.folder) if each not in before}
-        has_recorded_its_failure = code == EXIT_BROKEN and added & {"fail", "unknown"}
+        new_results = {each.result for each in own_tests.read(session.folder) if each not in before}
+        has_recorded_its_failure = code == EXIT_BROKEN and new_results & {"fail", "unknown"}
         if code and not has_recorded_its_failure:
             why = f"the suite `{name}` ended with exit code {code}"
             circumstances.add_failure(
@@ -134,7 +139,10 @@ def _run_plugin_suites(session: Session) -> None:
 
 
 def finish_downloaded_run(code: int, folders: list[Path], earlier: EarlierRuns) -> int:
-    """Add this machine's earlier runs to the reports that a cluster wrote, and return the run's exit code."""
+    """Add this machine's earlier runs to the reports that a cluster wrote, and return the run's exit code.
+
+    The run took place in a pod, and ended with `code`. The comparison with the earlier runs may still fail it.
+    """
     is_load_search = any(map(highest_load.is_search_folder, folders))
     if is_load_search or not folders:
         return code

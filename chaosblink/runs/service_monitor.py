@@ -26,7 +26,8 @@ from chaosblink.recording.clients import Client, build_clients, locust_request_a
 from chaosblink.waiting import Timeout, until
 
 TOLERANCE_SHARE = 0.5
-"""The run waits until latencies are within half the tolerance, because the recording goes on for a moment longer."""
+"""A checker tolerates some rise in latency after a fault. The run waits until the rise is within this share of that,
+as a margin, because the recording that the checker judges goes on for a moment longer."""
 LOOK_EVERY_S = 0.5
 """Seconds between two looks at the clients."""
 LAG_MS = 3000.0
@@ -87,17 +88,21 @@ class ServiceMonitor:
         self._recovery_from_ns = recovery_from_ns
 
     def troubles(self, latency: bool = True) -> list[str]:
-        """Return what keeps each client from being in normal service; after a fault, that includes its `latency`."""
+        """Return what keeps each client from being in normal service; empty if nothing does.
+
+        First, every client needs its window. After a fault, each must then also be about as quick as it was before the
+        fault, unless `latency` is false.
+        """
         clients, now = self.clients(), time.monotonic_ns()
         without_window = [why for client in clients if (why := _why_not_served(client, self._recovery_from_ns, now))]
         if without_window or not self._fault_requested_ns or not latency:
             return without_window
-        calm = service.time_all_recovered(clients, self._recovery_from_ns)
-        return [
-            str(fact)
+        all_recovered_at = service.time_all_recovered(clients, self._recovery_from_ns)
+        degradations = (
+            service.degradation_at_end(client, self._fault_requested_ns, all_recovered_at, TOLERANCE_SHARE)
             for client in clients
-            if (fact := service.degradation_at_end(client, self._fault_requested_ns, calm, TOLERANCE_SHARE))
-        ]
+        )
+        return [str(degradation) for degradation in degradations if degradation]
 
     def calm_since(self, fault_over: int) -> int:
         """Return the time (ns) by which the fault was over and every client had recovered once."""
@@ -108,7 +113,10 @@ class ServiceMonitor:
         return relapses.reasons_to_keep_watching(self.clients(), self._fault_requested_ns, calm)
 
     def unserved(self, since: int, victims: Collection[str]) -> list[str]:
-        """Return a reason for each client that the other servers have not served for a window since `since` (ns)."""
+        """Return a reason for each client that has had no window since `since` (ns).
+
+        The `victims` are the servers that the fault hit. Writes that they have acknowledged do not count.
+        """
         clients, now = self.clients(), time.monotonic_ns()
         return [why for client in clients if (why := _why_not_served(_without_acks_by(victims, client), since, now))]
 
@@ -123,7 +131,8 @@ class ServiceMonitor:
         probes = (Operation(**line) for file in self._probe_files for line in file.new_lines())
         stock = (Operation(**line) for line in self._stock_file.new_lines())
         load = (locust_request_as_operation(next(self._locust_ids), line) for line in self._load_file.new_lines())
-        # A prober's named requests are all kept: `_why_not_served` needs the last of each name, however old it is.
+        # An operation has a `request` name if its client sends several kinds of requests. A prober keeps all of those,
+        # because `_why_not_served` needs the last of each kind, however old it is.
         self._probes = [op for op in chain(self._probes, probes) if op.request or is_still_needed(op)]
         self._stock_writes = [*filter(is_still_needed, chain(self._stock_writes, stock))]
         self._locust_requests = [*filter(is_still_needed, chain(self._locust_requests, load))]
@@ -157,22 +166,24 @@ def _without_acks_by(victims: Collection[str], client: Client) -> Client:
 def _why_not_served(client: Client, since: int, now: int) -> str:
     """Return why a client has had no full window of good operations since `since`; empty if it has had one."""
     operations = [op for op in client.operations if op.start > since]
+    # 1. Answers are still arriving.
     longest_silence_ms = LAG_MS + 2 * client.interval_ms if client.is_prober else client.pause_ms
     if not operations or now - max(op.end for op in operations) > longest_silence_ms * 1e6:
         return f"{client.title} gets no answer"
-    # No stray failure is tolerated.
+    # 2. The latest operations include no failure, not even a stray one.
     if errors := service.errors_in_last_window(replace(client, operations=operations), strays=0):
         return str(errors)
+    # 3. Each kind of request has succeeded last time. A rare kind may not be among the latest operations.
     for request, its_operations in client.by_request().items():
         if its_operations[-1].outcome != "ok":
             last_error = errors_as_suffix(its_operations[-1:])
             return f"{client_label(client, request)} has not succeeded since it failed{last_error}"
+    # 4. The series of successes is long enough.
     streak = list(takewhile(lambda op: op.outcome == "ok", reversed(operations)))
     newest, oldest = streak[0], streak[-1]
     if newest.end - since < MIN_WINDOW_NS:
         return f"{client.title} has not been active for long enough"
-    if client.is_prober and not (
-        len(streak) >= MIN_GOOD_OPERATIONS and fills_a_window(len(streak), newest.start - oldest.start)
-    ):
+    is_whole_window = len(streak) >= MIN_GOOD_OPERATIONS and fills_a_window(len(streak), newest.start - oldest.start)
+    if client.is_prober and not is_whole_window:
         return f"{client.title} has had only {len(streak)} good operations in a row"
     return ""

@@ -1,8 +1,12 @@
 """Finds the regressions of a run as a whole, which no single promise's figure shows.
 
 These are tests that no longer run, conformance rules that no longer hold, a collapsed capacity, and a lighter load.
-`comparison` adds them to its changes. A `Snapshot` is a run without its recordings. It has a `Figure` for each promise
-(a release gate) in each experiment: the verdict, and the value in every round (repetition). Lower values are better.
+The module `comparison` calls these functions when it compares a new run with an old one. Each `Change` has a key, a
+verdict, the old figure, the new one (None if there is none), and a reason.
+
+A `Snapshot` is a run without its recordings. It has a `Figure` for each promise (a release gate) in each experiment:
+the verdict, and the value in every round (repetition). Its `capacity` is the requests a second that the platform can
+serve without a fault, and its `offered_rate` is the load that the run has sent.
 """
 
 from __future__ import annotations
@@ -32,7 +36,10 @@ def experiments_left_out(old: Snapshot, new: Snapshot) -> list[str]:
 
 
 def tests_no_longer_run(old: Snapshot, new: Snapshot, partial: bool) -> dict[str, Change]:
-    """Return the tests and promises that passed before and did not run now, unless their experiment was left out."""
+    """Return the tests and promises that passed before and did not run now, unless their experiment was left out.
+
+    With `partial`, the new run may leave out whole suites of tests.
+    """
     judged_now = new.judged_experiments
     is_full_run = not partial and not experiments_left_out(old, new)
 
@@ -40,8 +47,12 @@ def tests_no_longer_run(old: Snapshot, new: Snapshot, partial: bool) -> dict[str
         is_test = not figure.rounds
         if is_test:
             return is_full_run or figure.experiment in judged_now
+        if not old.has_current_promises:  # an early release made the old run, and its promises had other ids
+            return False
+        if figure.experiment not in judged_now:
+            return False
         # A promise about time may need a second experiment, such as a crash, which a partial run may lack.
-        return old.has_current_promises and figure.experiment in judged_now and (is_full_run or figure.about_data)
+        return is_full_run or figure.about_data
 
     return {
         key: Change(key, WORSE, figure, None, "it passed before, and did not run now")
@@ -62,7 +73,10 @@ def rules_no_longer_holding(old: Snapshot, new: Snapshot) -> Iterator[Change]:
 
 
 def collapsed_capacity(old: Snapshot, new: Snapshot) -> Iterator[Change]:
-    """Yield a change if the capacity has collapsed. A load such as `35%` falls with it, so the times would not rise."""
+    """Yield a change if the capacity has collapsed, or that it cannot be compared if a slower machine explains that.
+
+    No other figure would show it: a load such as `35%` falls with the capacity, so the measured times do not rise.
+    """
     if not old.capacity or not new.capacity or new.capacity > COLLAPSED_SHARE * old.capacity:
         return
     before = _figure_of_run("Requests a second without a fault", old.capacity)

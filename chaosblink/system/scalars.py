@@ -119,8 +119,7 @@ def parse_whole_duration(value: Any, unit: str = "s") -> int:
     length = parse_duration(value, unit)
     is_bare_number = NUMBER.fullmatch(str(value).strip())
     try:
-        return parse_whole_number(
-            value if is_bare_number else length
-        )  # `parse_whole_number` needs the user's own text to refuse 8.000
+        # `parse_whole_number` needs the user's own text to refuse 8.000.
+        return parse_whole_number(value if is_bare_number else length)
     except ValueError:
         raise ValueError(f"whole {'milliseconds' if unit == 'ms' else 'seconds'}") from None

@@ -2,6 +2,14 @@
 
 The fixture `chaos` waits this way for the run that injects its fault. That needs no thread, so Ctrl-C, a timeout or a
 cancelled task closes the generator, whose clean-up then undoes the fault.
+
+A generator for `DualContextManager` has this shape:
+
+    while not fault_has_hit():
+        yield None           # `drive` sleeps briefly, and resumes it
+    error = yield fault      # the value for `as`; the block runs here
+    while not recovered():
+        yield None
 """
 
 from __future__ import annotations

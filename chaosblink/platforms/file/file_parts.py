@@ -77,6 +77,7 @@ class Part:
         `entrance` is the address and port to connect to, and `host` is the name that applications use for it.
         """
         settings, secrets = self.product.for_clients(values, host)
+        # Besides the product's own settings, the clients get these general keys of the entry as they are written.
         keys_for_clients = ("hand_over", AFTER_START, MANAGED_ENDPOINT, LIBRARIES_SETTING, *SERVICE_GUARANTEES)
         settings |= {key: self.written[key] for key in keys_for_clients if key in self.written}
         if "," in self.service:  # applications get a list of hosts
@@ -118,7 +119,10 @@ class Part:
 
     @property
     def sources(self) -> dict[str, tuple[str, str]]:
-        """The Secret and key of each value in `keys` that is no file. It is written as `KEY` or `SECRET/KEY`."""
+        """In a cluster, the Secret and the key that hold each value of the account, except those in a pod's files.
+
+        The user writes `SECRET/KEY` in `keys`, or only `KEY` for the entry's own `secret`.
+        """
         files = files_in_pod(self.written)
         sources = {}
         for name, source in self.keys.items():
@@ -154,9 +158,8 @@ class Parts(dict[str, Part]):
             if isinstance(fields.get("port"), dict):  # one port for each server, which `port_of` looks up
                 del fields["port"]
             self[component] = Part(component, **(defaults | fields), written=entry)
-        for component, entry in server_keys.other_server_entries(
-            content
-        ).items():  # further servers, whose product we do not know
+        # The entries under `servers` are further servers, whose product we do not know.
+        for component, entry in server_keys.other_server_entries(content).items():
             self[component] = Part(component, **_fields_of_part(entry), written=entry)
         redaction.learn_secrets_in_values(content)
         redaction.protect_names(name for part in self.values() for name in part.names)

@@ -1,8 +1,11 @@
 """A server that is a systemd unit or has a file with its pid, on a machine behind ssh or on this one.
 
-Its `entry` is its mapping in the platform file, the user's description of their servers. Commands that are no programs
-are shell functions from the folder `scripts`. `life` prints the main pid and its start time, `identity` the network's
-id, the host name and the addresses, and `shown` a property of the unit.
+Faults and checks reach it through `self.shell`, a shell on its host. Its `entry` is its mapping in the platform file,
+the user's description of their servers. The shell has loaded our own functions from the folder `scripts`, such as:
+
+- `life` prints the main pid and its start time.
+- `identity` prints the id of the network namespace, the host name and the addresses.
+- `shown NAME` prints a property of the systemd unit.
 """
 
 from __future__ import annotations
@@ -33,11 +36,11 @@ class Process(HostedServer):
             supervisor_functions = shell_assignments(unit=self._unit) + load_script("unit")
         else:
             words = {"start_words": self._command("start"), "stop_words": self._command("stop")}
-            supervisor_functions = shell_assignments(pid_files="\n".join(self._pid_files), **words) + load_script(
-                "pid_file"
-            )
+            assignments = shell_assignments(pid_files="\n".join(self._pid_files), **words)
+            supervisor_functions = assignments + load_script("pid_file")
         # On this machine, the user's commands run in the platform file's folder.
-        directory = "." if self.host.destination else self.entry["directory"]
+        is_behind_ssh = bool(self.host.destination)
+        directory = "." if is_behind_ssh else self.entry["directory"]
         return (
             shell_assignments(directory=directory)
             + load_script("timer")
@@ -46,11 +49,13 @@ class Process(HostedServer):
         )
 
     def locate(self) -> Location:
+        """Return the address and the port that the platform file gives for the server."""
         address = self.written_address(PROCESSES)
         assert address, "the file's schema demands it"
         return Location(*address)
 
     def lifetime(self) -> Lifetime | None:
+        """Return the pid and the start time of the main process; None if the server is down."""
         fields = self.shell.run("life || :").split()
         return Lifetime(int(fields[0]), float(fields[1])) if fields else None
 
@@ -76,7 +81,7 @@ class Process(HostedServer):
         needs_root = fault == "isolate" or "unit" in self.entry
         if needs_root and self.shell.run("id -u") != "0":
             return f"{fault} needs root on {self.host}: add `sudo: true`"
-        if fault in ("kill", "pause") and self.shell.succeeds("is_engines_client"):
+        if fault in ("kill", "pause") and self.shell.succeeds("is_engines_client"):  # as in a unit with `docker run`
             return f"{fault} would hit only the docker command that started {self.name}: name it in `containers`"
         return ""
 

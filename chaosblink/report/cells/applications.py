@@ -1,6 +1,11 @@
 """Words the row of one of the user's own applications in the table of faults: its time without service, and its losses.
 
 A `Verdict` is the result of one promise, which is an assertion about the experiment, with the `bound` that it sets.
+Its `worst` is the figure of the worst round (repetition). An `ApplicationImpact` has the verdicts on `service` and on
+`loss`, the `time` without service, and what went wrong `after` the outage.
+
+A `Cell` says in words what was `measured` and what is `promised`; `figure` and `limit` are the short forms for the
+table. Its `details` are folded away, and its `remarks` stand below the row.
 """
 
 from __future__ import annotations
@@ -9,9 +14,7 @@ from dataclasses import dataclass, replace
 
 from chaosblink.judgement.checkers.facts import BACK_ONLY_AFTER_UNDO, format_duration
 from chaosblink.judgement.impact.applications import ApplicationImpact
-from chaosblink.judgement.impact.downtime import (
-    AFTER_HEAL_CHECKER,
-)
+from chaosblink.judgement.impact.downtime import AFTER_HEAL_CHECKER
 from chaosblink.recording.verdicts import FAIL, NOT_RUN, PASS, worst_judgement
 from chaosblink.report.cells import NOT_MEASURED, NOTHING_PROMISED, Cell
 from chaosblink.report.cells.data import describe_allowed_loss, with_lost_writes
@@ -62,6 +65,7 @@ def _service_cell(application: ApplicationImpact) -> Cell:
         return Cell(NOT_MEASURED, NOTHING_PROMISED, application.service_verdict, is_measured=False)
     suffix = LIMIT_SUFFIXES.get(promise.checker, "")  # such as ` after the fault's end`
     has_recorded_outages = promise.worst is not None and application.time.by_round
+    # `limited_ms` is the part of the outage that the promise limits, such as its longest interruption.
     down_ms = application.time.limited_ms if has_recorded_outages else promise.worst
     never_back = down_ms is None and promise.verdict == FAIL
     if down_ms is None:

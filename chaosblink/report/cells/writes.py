@@ -1,8 +1,14 @@
 """Words the cell "Time without writes" in the table of faults, from the figures in a `WriteImpact`.
 
-A promise is an assertion about the experiment. `writes.downtime` has the outage of each round (repetition), and the
-promise that limits it; its `checker` names the kind of limit. `writes.no_failures` is the verdict on another promise:
-that no write fails, in this store or in those that the fault did not hit.
+A promise is an assertion about the experiment, and a store is a replicated database. The cell draws on three fields:
+
+- `writes.time` is the main figure: the worst round's `ms`, and whether that outage has `ended`.
+- `writes.downtime` has the outage of each round (repetition) behind that figure. In both fields, `checker` names the
+  kind of limit, and is empty if no promise limits the time.
+- `writes.no_failures` is the verdict on another promise, if there is one: that no write fails. It is either about this
+  store, or about the `bystanders`, which are the stores that the fault did not hit.
+
+A cell's `details` are folded away on the page, and its `remarks` stand below the row.
 """
 
 from __future__ import annotations
@@ -36,7 +42,8 @@ def writes_cell(writes: WriteImpact) -> Cell:
     limit = describe_limit(time, clients="writes")
     figure = format_outage_ms(time.ms, time.ended)
     is_worst_of_several = time.ms and time.ended and len(writes.downtime.rounds) > 1
-    if writes.no_failures and not (time.checker or time.allows_no_failure):  # nothing is promised for this store
+    has_promise_for_this_store = time.checker or time.allows_no_failure
+    if writes.no_failures and not has_promise_for_this_store:
         promised = "other stores keep writing"
     else:
         promised = describe_promised_time(time, if_no_failure="no write fails")
@@ -62,6 +69,7 @@ def _write_numbers(writes: WriteImpact) -> CellNumbers:
         "worst": downtime.worst.ms if downtime.worst else None,
     }
     if downtime.checker:
+        # `judged` is the time that was compared with the bound. A promise may limit only a part of the outage.
         numbers |= {"promised": downtime.bound, "judged": downtime.judged_ms}
     if writes.no_failures:
         numbers["failed"] = writes.no_failures.worst
@@ -69,6 +77,7 @@ def _write_numbers(writes: WriteImpact) -> CellNumbers:
 
 
 def _remarks_on_outage(writes: WriteImpact) -> Iterator[str]:
+    """Yield why a promise may be broken although the cell's time looks fine."""
     downtime = writes.downtime
     if writes.no_failures and writes.failed:
         # If this store may be down for a time, the promise that no write fails can only be about the others.
@@ -101,15 +110,18 @@ def _write_details(writes: WriteImpact) -> Iterator[str]:
     if worst := writes.downtime.worst:
         yield from _about_other_rounds(writes.downtime, worst)
         yield from _about_worst_round(writes.downtime, worst)
-        if (not_counted_ms := max((each.ms for each in writes.downtime.not_counted), default=0)) > worst.ms:
+        # A round does not count if a repeat has replaced it.
+        not_counted_ms = max((each.ms for each in writes.downtime.not_counted), default=0)
+        if not_counted_ms > worst.ms:
             yield f"{format_duration(not_counted_ms)} in a round that did not count"
     if writes.other_store_ms > (writes.time.ms or 0):
         yield f"another store: {format_duration(writes.other_store_ms)}"
 
 
 def _about_other_rounds(downtime: Downtime[RoundT], worst: RoundDowntime[RoundT]) -> Iterator[str]:
-    """Yield how often writes never returned, or else the median. A median of restarts and failovers means nothing."""
+    """Yield how often writes never returned, or else the median if it differs from the worst time."""
     rounds = downtime.rounds
+    # If the leader only restarted in some rounds and was replaced in others, their median means nothing.
     are_alike = len({each.round.only_restarted for each in rounds}) == 1
     median_text = format_duration(median(each.ms for each in rounds))
     if never_back := sum(each.outage.down_at_end for each in rounds):
@@ -122,11 +134,13 @@ def _about_worst_round(downtime: Downtime[RoundT], worst: RoundDowntime[RoundT])
     """Yield the shape of its outage, unless that was one interruption from the fault on."""
     spans = worst.outage.spans  # the start and end of each interruption, in ms after the fault
     start_ms, end_ms = spans[0] if spans else (0, 0)
-    if downtime.checker == EACH_OUTAGE_CHECKER and len(spans) > 1:
+    limits_each_interruption = downtime.checker == EACH_OUTAGE_CHECKER
+    counts_from_end_of_fault = downtime.checker == AFTER_HEAL_CHECKER
+    if limits_each_interruption and len(spans) > 1:
         yield f"{len(spans)} interruptions of up to {format_duration(worst.outage.longest_ms)}"
     elif len(spans) > 1:
         yield f"back after {format_duration(end_ms)}, then failed again"
     elif start_ms >= 1000:
         yield f"starting {format_duration(start_ms)} after the fault"
-    if downtime.checker == AFTER_HEAL_CHECKER and (late_ms := downtime.judged_ms) is not None:
+    if counts_from_end_of_fault and (late_ms := downtime.judged_ms) is not None:
         yield f"back {format_duration(late_ms)} after the fault ended" if late_ms else "back before the fault ended"

@@ -3,6 +3,9 @@
 A promise is an assertion about an experiment, and its verdict holds the checker's facts about each round (one injection
 of the fault). A component is a product under test. Each has an `Advice`, which gets a `Failure` and the servers' live
 settings, and answers with sentences for the report.
+
+A `Verdict` belongs to one promise; its field `verdict` is the result, such as `fail`. `RoundFigures` belong to one
+round. Their `evidence` has the report's sentences about it, the lost writes, and the components that its fault hit.
 """
 
 from __future__ import annotations
@@ -45,11 +48,15 @@ def advice_on_settings(settings: Any, verdicts: Sequence[Verdict], rounds: Seque
 
 
 def _advice_for_round(settings: Any, verdict: Verdict, figures: RoundFigures) -> Iterator[str]:
-    """Ask the components that may have caused this round's failure for their advice."""
+    """Ask the components that may have caused this round's failure for their advice.
+
+    The suspects are the components that the fault hit. If writes were lost, they are only those whose server took
+    unreplicated writes with it, or else those that came back empty.
+    """
     failure = _as_failure(verdict, figures)
     suspects = figures.evidence.components
     if failure.lost_writes:
-        stores = figures.recorded.stores(verdict.terms.stores or "all")
+        stores = figures.recorded.stores(verdict.terms.stores or "all")  # the databases that the promise covers
         losses = [loss for loss in figures.evidence.losses if loss.store in stores]
         suspects = [component for loss in losses for component in loss.unreplicated]
         # Replication lag cannot lose old data. If that has vanished too, a server must have restarted empty.
@@ -62,7 +69,7 @@ def _advice_for_round(settings: Any, verdict: Verdict, figures: RoundFigures) ->
 
 
 def deciding_rounds(verdict: Verdict, rounds: Sequence[RoundFigures]) -> Sequence[RoundFigures]:
-    """Return the rounds that decided a verdict, or else all."""
+    """Return the rounds that a verdict's facts are about; all rounds if its facts name none."""
     numbers = {fact.round for fact in verdict.facts}
     return [figures for figures in rounds if figures.recorded.number in numbers] or rounds
 
@@ -72,20 +79,22 @@ def _as_failure(verdict: Verdict, figures: RoundFigures) -> Failure:
     has_only_free_text = all(fact.is_about(What.NOTE) for fact in verdict.facts)
     counts_of_lost = (fact.count or 0 for fact in verdict.facts_about(What.LOST))
     lost = max(counts_of_lost, default=None if has_only_free_text else 0)  # None: we cannot tell
-    lost_and_regained_leader = figures.failover.leader and figures.failover.leader_was_hit
+    has_leader_after_losing_one = figures.failover.leader and figures.failover.leader_was_hit
+    # Whether the old leader only restarted, and nothing failed over. None if no leader was hit, or none led afterwards.
+    restarted = figures.failover.old_leader_led_again if has_leader_after_losing_one else None
     return Failure(
         promise=verdict.promise,
         why="; ".join([verdict.why, *_server_errors(verdict), *figures.evidence.obstacles]),
         measured=verdict.measured.to_json(),
         bound=verdict.bound,
         experiment=verdict.experiment,
-        restarted=figures.failover.old_leader_led_again if lost_and_regained_leader else None,
+        restarted=restarted,
         lost=lost,
     )
 
 
 def _server_errors(verdict: Verdict) -> list[str]:
-    """Return what the servers said, in which a product looks for its own errors."""
+    """Return the errors that our clients got, and why a server was not back. A product's `Advice` searches these."""
     answers = [error.said or error.reason for fact in verdict.facts for error in fact.errors]
     return answers + [fact.detail for fact in verdict.facts_about(What.NOT_REDUNDANT, What.REDUNDANCY_LOST)]
 

@@ -38,13 +38,17 @@ def this_machine(root: Path = Path("/")) -> MachineResources:
     """Return what this process may use now; `root` is where /proc and /sys lie."""
     if platform.system() != "Linux":
         return _container_engine_vm()
+    total, free = _total_and_free_bytes(root)
+    processes = _further_processes(root)
+    cores = min(allowed_cores(root), physical_cores(root))
+    return MachineResources(cores, memory_gib=total / GIB, free_gib=max(free, 0) / GIB, processes=processes)
+
+
+def _total_and_free_bytes(root: Path) -> tuple[float, float]:
+    """Return the machine's total and free memory, lowered to what this process's control groups allow."""
     memory = psutil.virtual_memory()
     total = float(memory.total)
     free = float(memory.available)
-    processes = math.inf
-    is_root = os.geteuid() == 0  # the limit on a user's processes does not apply to root
-    if not is_root and (limit := resource.getrlimit(resource.RLIMIT_NPROC)[0]) != resource.RLIM_INFINITY:
-        processes = limit
     for group in control_groups("memory", root):
         for limit_file, used_file, reclaimable in (
             ("memory.max", "memory.current", "inactive_file"),  # cgroups v2
@@ -54,11 +58,19 @@ def this_machine(root: Path = Path("/")) -> MachineResources:
                 used = sum(numbers_in(group / used_file)) - _statistic(group / "memory.stat", reclaimable)
                 total = min(total, maximum)
                 free = min(free, maximum - used)
+    return total, free
+
+
+def _further_processes(root: Path) -> float:
+    """Return how many more processes the user's limit and the control groups allow; infinity without a limit."""
+    processes = math.inf
+    is_root = os.geteuid() == 0  # the limit on a user's processes does not apply to root
+    if not is_root and (limit := resource.getrlimit(resource.RLIMIT_NPROC)[0]) != resource.RLIM_INFINITY:
+        processes = limit
     for group in control_groups("pids", root):
         for maximum in numbers_in(group / "pids.max"):
             processes = min(processes, maximum - sum(numbers_in(group / "pids.current")))
-    cores = min(allowed_cores(root), physical_cores(root))
-    return MachineResources(cores, memory_gib=total / GIB, free_gib=max(free, 0) / GIB, processes=processes)
+    return processes
 
 
 def scaled_to_speed(machine: MachineResources) -> MachineResources:

@@ -21,7 +21,11 @@ def volumes(api: Api) -> list[Json]:
 
 
 def with_product(api: Api, chosen: Values) -> Values:
-    """Return the values with `vault.product` set, and record it; PlatformError if existing volumes do not fit it."""
+    """Return the values with `vault.product` set, and record it; PlatformError if existing volumes do not fit it.
+
+    `chosen` are the user's Helm values. If they name no product, an installation with volumes keeps the one that it
+    has. A new installation gets HashiCorp Vault only on kind, and only if the values have an image for it.
+    """
     vault = with_chart_defaults(chosen)["vault"]
     if not vault["enabled"]:
         return chosen

@@ -38,7 +38,7 @@ class FailoverLogs:
     def __init__(self, target: LocalTarget, old_leader: Instance) -> None:
         self._target = target
         self._old_leader = old_leader
-        # The placeholders in the patterns.
+        # A pattern may contain `{old}`, the old leader's name, and `{set}`, the number of its replica set.
         placeholders = {
             "old": re.escape(old_leader.name),
             "set": old_leader.ordinal + 1,
@@ -124,5 +124,6 @@ def logged_at(line: str) -> int:
     if not clock:
         return now
     logged_second = float(clock[1])
+    # If the line says second 58.9 and our clock says 00.1, the line is 1.2 s old.
     age_s = (time.time() - logged_second) % 60
     return now - int(age_s * 1e9) if age_s < MAX_LINE_AGE_S else now

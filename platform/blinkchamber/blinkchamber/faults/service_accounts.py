@@ -28,7 +28,7 @@ def manifest_of(account: Json) -> Json:
 
 
 def delete_account(api: Api, namespace: str, name: str, uid: str) -> None:
-    """Delete exactly this account, which revokes all its tokens. Missing if it is gone."""
+    """Delete exactly this account, which revokes all its tokens; NotFound if it is gone."""
     body = {"preconditions": {"uid": uid}}
     api.ask(f"delete service account {namespace}/{name}", _account_path(namespace, name), "DELETE", body)
 

@@ -104,19 +104,17 @@ class TokenRevoke(scale.RescalingFault):
         until(lambda: not self.residue(victims), RESTARTED_WITHIN_S, "every pod has a valid token", every=0.2)
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        gone = (
-            []
-            if self._current_account_uid()
-            else [f"the service account {NAMESPACE}/{chart_names.IDENTITY_DEPLOYMENT} is gone"]
-        )
-        stale = [f"{name} holds a revoked token" for name in self._pods_with_revoked_token(victims)]
-        return gone + stale + super().residue(victims)
+        lines = []
+        if not self._current_account_uid():
+            lines.append(f"the service account {NAMESPACE}/{chart_names.IDENTITY_DEPLOYMENT} is gone")
+        lines += [f"{name} holds a revoked token" for name in self._pods_with_revoked_token(victims)]
+        return lines + super().residue(victims)
 
     def _pods_with_revoked_token(self, victims: list[Victim]) -> list[str]:
         """Return the names of pods whose token is bound to an account that is gone."""
         if self._current_account_uid() == victims[0].place[OLD_ACCOUNT_KEY]["uid"]:
             return []
-        deployment = scale.deployment_before(victims)
+        deployment = scale.deployment_before(victims)  # its `pods` has each pod's UID from before the fault
         pods = {name: changes.get_pod(self._target.api, deployment.namespace, name) for name in deployment.pods}
         return [name for name, pod in pods.items() if pod and pod["metadata"]["uid"] == deployment.pods[name]]
 

@@ -37,12 +37,13 @@ def worker_count(command: list[str], values: Mapping[str, Any]) -> int:
     needs. A percentage gets none, because the rate is not known before the run.
     """
     count = int((values.get(rates.RATES_KEY) or {}).get("workers", 0))
-    if "--load" in command:
+    has_load_option = "--load" in command
+    if not has_load_option and "--find-load" not in command:
+        return 0
+    if has_load_option:
         load, is_percentage = rates.parse_load_option(command[command.index("--load") + 1])
         if not count and not is_percentage:
             count = math.ceil(load / locust.MAX_RATE_PER_WORKER)
-    elif "--find-load" not in command:
-        return 0
     return count if count > 1 else 0  # the run's own pod can do the work of one
 
 
@@ -76,11 +77,11 @@ def _next_master(api: Api, run: str) -> str:
     """Wait until the Job has a master and return its address; empty if the Job has ended."""
 
     def masters() -> list[str]:
-        """Return the addresses of listening masters, which may be none yet; [""] ends the wait without one."""
+        """Return the addresses of the masters that listen. `until` keeps calling this while the list is empty."""
         statuses = [pod["status"] for pod in api.pods(names.NAMESPACE, f"batch.kubernetes.io/job-name={run}")]
         addresses = [status.get("podIP") for status in statuses if status["phase"] in ("Pending", "Running")]
         if not addresses:
-            return [""]
+            return [""]  # the Job has ended; a list that is not empty stops the wait
         return [address for address in addresses if address and _listens(address)]
 
     return until(masters, math.inf, "the run has a master", every=1.0)[0]
