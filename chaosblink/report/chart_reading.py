@@ -1,8 +1,9 @@
 """Words the answer of `chaosblink conformance` for a Helm chart or manifests, which it reads without installing them.
 
-Each rule belongs to one of three questions: START, FAIL_OVER and VALUES. It holds (PASS), is broken (FAIL), could not
-be applied (UNKNOWN or NOT_CHECKED), or was turned OFF by the user. The best verdict is CLEAN and not READY, because
-nothing has run. The base class words the same answer for live servers, and provides the JSON and JUnit output.
+Each rule answers one question: will it start, will it fail over, or do the values matter? It holds (PASS), is broken
+(FAIL), could not be applied (UNKNOWN or NOT_CHECKED), or was turned OFF by the user. The best verdict is CLEAN and not
+READY, because nothing has run. The base class words the same answer for live servers, and provides the JSON and JUnit
+output.
 """
 
 from __future__ import annotations
