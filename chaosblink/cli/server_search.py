@@ -98,14 +98,20 @@ def _survey_containers(where: dict[str, str]) -> _Survey:
                 continue
             seen_ids.add(ids)
             known_servers = tuple(sorted(each.name for each in containers if each.kind))  # of products that we know
-            if known_servers and project:
-                options = ["--compose", project, "--engine", program]
-                survey.choices[shlex.join(options)] = _Choice(project, (), engine_options)
-            elif known_servers:
-                options = [word for name in known_servers for word in ("--container", name)] + ["--engine", program]
-                survey.choices[shlex.join(options)] = _Choice(project, known_servers, engine_options)
-            elif project:
-                survey.without_servers.append(project)
+            _add_project(survey, project, known_servers, engine_options)
     if "ssh" in where and not survey.engines:
         engine.find_engine(where)  # raises the reason why no engine answers
     return survey
+
+
+def _add_project(survey: _Survey, project: str, known_servers: tuple[str, ...], engine_options: dict[str, str]) -> None:
+    """Add a Compose project to the survey, or with the project "" the containers that belong to none."""
+    program = engine_options["engine"]
+    if known_servers and project:
+        options = ["--compose", project, "--engine", program]
+        survey.choices[shlex.join(options)] = _Choice(project, (), engine_options)
+    elif known_servers:
+        options = [word for name in known_servers for word in ("--container", name)] + ["--engine", program]
+        survey.choices[shlex.join(options)] = _Choice(project, known_servers, engine_options)
+    elif project:
+        survey.without_servers.append(project)

@@ -19,13 +19,13 @@ from chaosblink.cli.options import set_env_during_command
 from chaosblink.platforms import open_target
 from chaosblink.system.environment import MAILBOX_VARIABLE
 
-_OF_RUN = {"--platform", "--name", "--context", "--load", "--weakened", "--strict", "--known", "--verbose"}
-_OF_RUN |= {"--baseline", "--few-rounds", "--history", "--result", "--subject", "--deletes-data"}
+_RUN_OPTIONS = {"--platform", "--name", "--context", "--load", "--weakened", "--strict", "--known", "--verbose"}
+_RUN_OPTIONS |= {"--baseline", "--few-rounds", "--history", "--result", "--subject", "--deletes-data"}
 """The options of `run` that make sense for a single round."""
 
 
 @click.command(
-    params=[copy(each) for each in run_commands.run.params if _OF_RUN & {*each.opts}],
+    params=[copy(each) for each in run_commands.run.params if _RUN_OPTIONS & {*each.opts}],
     context_settings={"allow_interspersed_args": False},
 )
 @click.argument("words", nargs=-1, metavar="-- COMMAND [ARGUMENT]...")
@@ -54,6 +54,7 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
         sys.argv[-len(words) :] = command.without_secret_arguments(words)
     group: Any = context.find_root().command
     run = group.commands["run"]  # a plug-in may have extended it
+    # Parse `run EXPERIMENT` to get a value for each of its options. The user's `choices` then override these.
     defaults = run.make_context("run", [watched_maintenance.NAME], context.parent).params
     if choices["baseline"]:
         defaults["rounds"] = 1  # a comparison would ask for more, but the command is never repeated

@@ -29,9 +29,10 @@ REMEDIES = {
 
 
 def excuse_refused_requests(recorded: Round, finding: Finding, recheck: Callable[[Round], Finding]) -> Finding | None:
-    """Return an unknown finding in place of one that would pass without such refusals; None if the finding stands.
+    """Return the finding "unknown" if only refused requests kept a round from passing; None if its `finding` stands.
 
-    `recheck` calls the finding's checker again.
+    A finding is one checker's result for one round. `recheck` calls that checker again, and we give it a copy of the
+    round in which the refused requests count as served.
     """
     if finding.verdict not in ("fail", "unknown") or recorded.t0 is None:
         return None
@@ -70,12 +71,19 @@ def _refused_requests(client: Client, t0: int) -> list[Operation]:
 
 
 def _went_down(recorded: Round, client: Client) -> bool:
-    """Return whether a path worked until a store was hit, and never again. A token hardly expires just then."""
-    hit_a_store = recorded.rules.refusing_is_down and recorded.stores("under-fault")  # older rounds lack this rule
-    if not hit_a_store:
+    """Return whether the application refused no request until the fault hit a database, and served none afterwards.
+
+    A token hardly expires at just that moment, so the fault is to blame for these refusals.
+    """
+    if not recorded.rules.refusing_is_down:  # a release before 0.7 recorded the round, and did not judge this way
+        return False
+    databases_hit = recorded.stores("under-fault")
+    if not databases_hit:
         return False
     t0 = recorded.fault_at
-    if any(op.reason in REMEDIES and op.end <= t0 for op in client.operations):
+    refused_before_fault = any(op.reason in REMEDIES and op.end <= t0 for op in client.operations)
+    if refused_before_fault:
         return False
     surely_hit_at = t0 + recorded.t0_uncertainty_ns
-    return not any(op.outcome == "ok" and op.start > surely_hit_at for op in client.operations)
+    served_after_fault = any(op.outcome == "ok" and op.start > surely_hit_at for op in client.operations)
+    return not served_after_fault

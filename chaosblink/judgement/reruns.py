@@ -25,12 +25,15 @@ def experiments_to_repeat(
 ) -> tuple[str, ...]:
     """Return the experiments of a judged run that broke a promise and must run again.
 
-    If such a promise compares two experiments, both run again. With `slow_machine`, late times cause no second run.
-    Nor do the user's tests, and each `experiment/promise` in `known`.
+    A promise counts here if it failed or could not be judged. If it compares two experiments, both run again.
 
-    The result is empty if the first verdict is final: every promise was kept, data was lost, or the run cannot be
-    judged. In a strict run, and in one that is `compared` with a named baseline, a time that is late or not
-    timed is final too.
+    These failures are ignored: the user's own tests, each `experiment/promise` in `known`, and with `slow_machine` the
+    promises that failed only on time.
+
+    One final failure decides the whole run, so that nothing is repeated. A failure is final in these cases:
+
+    1. A time was late or not timed, and the run is `--strict` or is `compared` with a named baseline.
+    2. `_may_be_repeated` says no: for example, data was lost, or a conformance test failed.
     """
     promised = run_promises.promises_in_force(run)
     checkers = {promise.id: promise.checker for promise in promised}

@@ -1,10 +1,13 @@
 """Finds the bad operations that a slow machine explains, and returns the round as if they had succeeded.
 
-An operation is bad if it fails or exceeds its client's time limit. A *timeout* is a bad operation that took long, and
-any other is a *prompt error*. That is excused only close to a timeout, because servers then time out on each other too,
-and refuse their clients. t0 is the moment at which the round's fault took effect.
+A round is one injection of a fault, which took effect at t0. When a round breaks a promise on a slow machine,
+`allowance` lets the checker judge it again with these operations excused. If it then passes, the machine is to blame.
 
-A checker then judges that round again. If it passes, the machine explains the broken promise.
+An operation is bad if it fails or exceeds its client's time limit. There are two kinds:
+
+- A *timeout* took long, such as a write that gives up after 2 s. A slow machine explains it directly.
+- A *prompt error* came quickly, such as a refusal after 5 ms. It is excused only close to a timeout, because servers
+  then time out on each other too, and refuse their clients.
 """
 
 from __future__ import annotations
@@ -29,7 +32,11 @@ MAX_EXCUSED_NS = 10_000_000_000
 def with_timeouts_excused(
     recorded: Round, slow_spans: list[Span], most_ns: float = MAX_EXCUSED_NS, except_outage: bool = False
 ) -> Round:
-    """Excuse the timeouts in `slow_spans`, or while our clients stood still, up to `most_ns` for each client.
+    """Return the round with the timeouts excused that slowness explains, and with the prompt errors close to them.
+
+    Slowness explains an operation that overlaps `slow_spans`, the times at which the machine was slow. It also explains
+    one during which our own clients stalled for half of its limit. If a client's explained operations together last
+    longer than `most_ns`, none of them is excused.
 
     With `except_outage`, operations between t0 and the client's recovery stay bad.
     """
@@ -66,10 +73,11 @@ def with_all_timeouts_excused(recorded: Round) -> Round:
 def _close_to_timeouts(recorded: Round, timeouts: list[Operation], prompt_errors: list[Operation]) -> list[Operation]:
     """Return the prompt errors that came during a timeout, or up to 3 s after it.
 
-    The clients of the store under fault wait for its failover on any machine, so that wait excuses no other client.
+    The clients of the database that the fault hit (`recorded.store`) time out during its failover even on a fast
+    machine. Those timeouts are no sign of slowness, so they excuse no errors of other databases' clients.
     """
     t0 = recorded.fault_at
-    # For each client of the store under fault, when its wait for the failover ended.
+    # For each client of that database, by its name (`path`): when its wait for the failover ended.
     served_again_at = {
         path: next((op.start for op in client.operations if op.outcome == "ok" and op.start > t0), inf)
         for path, client in recorded.clients.items()

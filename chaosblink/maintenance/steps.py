@@ -10,7 +10,8 @@ A store is *unseen*, or out of our sight, if the maintenance has moved it or loc
 from __future__ import annotations
 
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from math import inf
 
@@ -53,20 +54,17 @@ def watch(longest_s: float, redundant_within: float) -> None:
         add_event(MAINTENANCE, {"before": before})
         services = target.services() if isinstance(target, FileTarget) else {}
         listener = MailboxListener(folder, _platform_secrets(target), services)
+
+    # As a fault, it may hit any server, and it begins as soon as we are ready for it.
     fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS_KEY}/*", "victims": []}
     for event in ("injecting", "bitten"):
         add_event("fault", fault | {"event": event}, listener.ready_at_ns)
-    # The maintenance may replace containers and certificates, so keep ours up to date. These chores survive errors.
-    with (
-        repeating_in_background(
-            partial(_refresh_container_addresses, target), RELOCATE_EVERY_S, PlatformError, ends_within=10
-        ),
-        repeating_in_background(partial(_renew_certificates, services), _REREAD_EVERY_S, OSError, ValueError),
-    ):
-        listener.listen(longest_s)
+    with _following_replacements(target, services):
+        listener.listen(longest_s)  # lets the maintenance begin, and records it until it ends
         add_event("fault", fault | {"event": "reverted"})
-        with suppress(PlatformError):  # the round's own reads report a place that does not answer
+        with suppress(PlatformError):  # if a host or cluster does not answer, the round's later reads report that
             _wait_until_redundant(target, redundant_within)
+
     with errors_fail_activity():
         _renew_certificates(services)
         after = snapshot_servers(target)
@@ -76,10 +74,25 @@ def watch(longest_s: float, redundant_within: float) -> None:
     add_event("fault", fault | {"event": "bitten", "victims": victims}, listener.ready_at_ns)
 
 
+@contextmanager
+def _following_replacements(target: Target, services: Services) -> Iterator[None]:
+    """Keep our container addresses and our copies of certificates up to date, since the maintenance may replace both.
+
+    Each of the two chores ignores the errors that are listed with it, and tries again at its next turn.
+    """
+    with (
+        repeating_in_background(
+            partial(_refresh_container_addresses, target), RELOCATE_EVERY_S, PlatformError, ends_within=10
+        ),
+        repeating_in_background(partial(_renew_certificates, services), _REREAD_EVERY_S, OSError, ValueError),
+    ):
+        yield
+
+
 def _wait_until_redundant(target: Target, within: float) -> None:
-    """Wait until every server is in service, except those of a store that the platform file no longer fits."""
-    unseen: list[str] = []
-    why = ""
+    """Wait until every server is in service, except those of unseen stores. Tell the user what is still missing."""
+    unseen: list[str] = []  # their names, which a background thread keeps up to date
+    why = ""  # what was missing at the last look
     began = time.monotonic()
     reported_at = -inf
 

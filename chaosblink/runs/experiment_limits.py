@@ -38,12 +38,17 @@ def longest_ttl_s(experiments: list[Experiment]) -> float:
 
 
 def worst_case_duration_s(experiments: list[Experiment], parts: Parts, rounds: int | None) -> int:
-    """Return how long the experiments last if every round uses up its bounds."""
+    """Return how long the experiments last if every round (one injection of a fault) uses up its time limits.
+
+    `parts` are the entries of the user's platform file, one for each kind of server. An entry limits the time until
+    service is back, and the time until redundancy is back. `rounds` overrides each experiment's own number of rounds.
+    """
 
     def round_s(each: Experiment) -> int:
-        part = parts.get(each.component)  # the platform file's entry
-        if part is None:  # it is not about one entry, but may take away any server
+        part = parts.get(each.component)
+        if part is None:  # the experiment may take away any server, so use the usual duration that it states
             return each.round_s + AROUND_FAULT_S
-        return each.storm_s + parse_seconds(part.back_within) + parse_seconds(part.redundant_within) + AROUND_FAULT_S
+        recovery_s = parse_seconds(part.back_within) + parse_seconds(part.redundant_within)
+        return each.storm_s + recovery_s + AROUND_FAULT_S  # `storm_s` is 0 unless it injects a series of random faults
 
     return sum((rounds or each.rounds) * round_s(each) for each in experiments)

@@ -1,7 +1,11 @@
 """Removes the test data (scratch data) that our clients wrote to the user's stores, and reports any that stays.
 
-`scratch_ledger` has a note about all such data, also that of a killed run. Removal needs a leader, so it is retried
-while the store recovers. A `Spec` holds the settings of one client process.
+A run wraps each experiment in `cleaning_up_afterwards`. `scratch_ledger` keeps a `ScratchNote` on disk for each store
+(database) that a client process writes to, and we delete the note once that data is gone. So a later run also removes
+the data of a killed one. Removal needs a leader, so it is retried while the store recovers.
+
+A `Spec` holds the settings of one client process. Each round (one injection of the fault) has its own writers, and the
+background clients run across the rounds.
 """
 
 from __future__ import annotations
@@ -69,6 +73,8 @@ def _clean_up(
 ) -> None:
     """Remove an experiment's data and end its sessions. Ctrl-C has to wait for that."""
     with interrupts_ignored():
+        # `chaosblink watch` runs the user's own maintenance in place of a fault. That may move a store to new servers,
+        # or lock us out of it. Such a store is *unseen*, and after an ordinary fault there is none.
         unseen = _unseen_stores(writer_specs)
         specs = [*writer_specs, background_spec]
         leftovers = _remove_from_moved_stores(target, specs, unseen)
@@ -76,14 +82,19 @@ def _clean_up(
             leftovers += remove_data(target, [], within=0)
         else:
             leftovers += remove_data(target, specs, within)
-        advised = [f"{line}; {RETRY_ADVICE}" for line in leftovers] + _end_sessions(logins_of(background_spec))
-        run = Path(background_spec.folder).parents[1]
-        _report_leftovers(run, advised, progress)
+        leftover_sessions = _end_sessions(logins_of(background_spec))
+        leftover_data = [f"{line}; {RETRY_ADVICE}" for line in leftovers]
+        run_folder = Path(background_spec.folder).parents[1]
+        _report_leftovers(run_folder, leftover_data + leftover_sessions, progress)
     if leftovers and writer_specs:
-        last_round = Path(writer_specs[-1].folder)
-        if round_facts.exists(last_round):
-            residue = round_facts.read(last_round).get("residue", [])
-            round_facts.update(last_round, {"residue": residue + leftovers})
+        _add_residue(Path(writer_specs[-1].folder), leftovers)
+
+
+def _add_residue(round_folder: Path, leftovers: list[str]) -> None:
+    """Add the leftovers to a round's residue: the list in round.json of what its fault has left behind."""
+    if round_facts.exists(round_folder):
+        residue = round_facts.read(round_folder).get("residue", [])
+        round_facts.update(round_folder, {"residue": residue + leftovers})
 
 
 def end_last_sessions(target: Target, progress: Callable[[str], None]) -> None:
@@ -108,7 +119,8 @@ def _remove_from_moved_stores(target: Target, writer_specs: list[Spec], unseen: 
     for leader in new_leaders:
         servers = components.for_target(target, leader.component)
         roles = {servers.role(each) for each in servers.instances()}
-        # If the file's servers follow the new leader, the removal reaches them too. Otherwise the note must stay.
+        # `servers` are the old ones, which the user's platform file lists. If some answer and none leads, they follow
+        # the new leader, and the removal reaches them too. Otherwise they keep the data, so the note must stay.
         old_servers_follow = any(roles) and servers.leading not in roles
         notes = (
             note

@@ -133,6 +133,7 @@ class Verbs:
         """Return the victim with its verified place; FaultError if it is not allowed, or names another's processes."""
         instance = self._node.register(self._verify(victim.place))
         own_pids = self._node.processes(instance)
+        # `victim.processes` has each pid's start time. A pid that no longer has this time has ended, and is harmless.
         foreign_pids = [
             pid for pid, tick in victim.processes.items() if pid not in own_pids and processes.start_tick(pid) == tick
         ]
@@ -172,7 +173,10 @@ class PodVerbs(Verbs):
         return self._pods.usage([cast(Pod, self._verify_unless_known(reference)) for reference in body["pods"]])
 
     def end_hold(self, body: Body) -> list[str]:
-        """Let the kubelet restart victims that are held down; return those that it restarted in spite of that."""
+        """Let the kubelet restart killed victims, which the fault has kept down (held) so far.
+
+        Return the victims that escaped the hold: their restart count has risen since the fault began.
+        """
         escaped = []
         with self._lock:
             for victim in victims_of(body):

@@ -1,10 +1,16 @@
 """Counts leader changes: one if the fault hits a leader, otherwise none.
 
-Each checker judges one round, whose fault took effect at t0. Times are in ns unless their name says otherwise.
+There are two checkers. `check` expects a takeover in the store (the replicated database) that the fault hit.
+`leader_stays` looks at all shards of that product, and needs no takeover. Each judges one round, whose fault took
+effect at t0 (`fault_at`). Times are in ns unless their name says otherwise.
 
 The evidence is a `StoreLeadership`. It has the `answers` of each server to our observer, which keeps asking for its
-role (empty if no reply came), and the terms that follow from those. A `Term` is one server's time as leader. Its
-`evidence` consists of its `claims` (answers that it leads) and its acknowledged `writes`.
+role (empty if no reply came), and the terms that follow from those. A `Term` is one server's time as leader, which
+certainly lasted from `since` to `led_until`. Its `evidence` consists of its `claims` (answers that it leads) and its
+acknowledged `writes`. `term.after(t)` is its part after t, and has no evidence if the term had ended by then.
+
+A term ends only when its server says that it follows. So a leader that is killed and restarts as leader has one term,
+with a silence in it. `_term_after_comeback` finds that case.
 """
 
 from __future__ import annotations
@@ -42,10 +48,11 @@ class Failover:
 def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     """Check that the leader changes at most `bound` times, and that one server leads at the end.
 
-    An old leader may claim to lead for a while. That is no leader change if it confirmed no write, which means that it
-    acknowledged none that waits for a replica. With `returns`, the old leader comes back when the fault ends. Such a
-    claim is then expected, and `steps_down` judges its length, but the old leader must confirm no write beside its
-    successor.
+    A replaced leader may still claim to lead for a while. That is no leader change as long as it *confirms* no write.
+    Every acknowledged write counts as confirmed, except those of a client that skips Redis's `WAIT` on purpose.
+
+    `returns` says that the old leader comes back when the fault ends, as after a freeze. Its claim is then expected,
+    and the checker `steps_down` limits its length. Here it fails only if it confirms a write beside its successor.
     """
     leadership = leadership_of(recorded)
     failover = _trace_failover(leadership, recorded.fault_at, returns)
@@ -56,12 +63,7 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
         fact = Fact(What.FAILOVERS, count=changes, ids=failover.promotions, detail=" then ".join(failover.promotions))
         return Finding.of("fail", changes, fact)
 
-    outcome: str = failover.kind
-    if outcome == "restarted in place":  # or the leader outlasted a fault that did not end it
-        was_killed = leader_only_restarted(recorded)
-        outcome = "restarted in place, nothing failed over" if was_killed else "nothing failed over"
-    summary = f"{outcome}: {failover.new_leader} led after {failover.new_leader_ms:g} ms"
-
+    summary = _describe_failover(recorded, failover)
     fault_ended = recorded.reverted_at or 0
     for period in leadership.two_leader_periods:
         confirmed_after_fault = any(op.start > fault_ended and not skips_replica_wait(op) for op in period.old_writes)
@@ -72,6 +74,15 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     if why := why_final_leader_unknown(recorded, leadership):
         return unknown(f"{summary}, but {why}")
     return Finding("pass", changes, "; ".join([summary, *map(str, leadership.two_leader_periods)]))
+
+
+def _describe_failover(recorded: Round, failover: Failover) -> str:
+    """Return a summary such as `failed over: db-1 led after 4200 ms`."""
+    outcome: str = failover.kind
+    if outcome == "restarted in place":  # a leader that outlasted the fault without a restart has this kind too
+        was_killed = leader_only_restarted(recorded)
+        outcome = "restarted in place, nothing failed over" if was_killed else "nothing failed over"
+    return f"{outcome}: {failover.new_leader} led after {failover.new_leader_ms:g} ms"
 
 
 def why_final_leader_unknown(recorded: Round, leadership: StoreLeadership) -> str:
@@ -145,7 +156,7 @@ def _takeover_terms(leadership: StoreLeadership, old: Term, t0: int) -> list[Ter
     candidates = (*leadership.observed_terms, _term_after_comeback(leadership, old, t0))
     terms = [term for term in candidates if term.evidence and term.since > t0]
     terms.sort(key=lambda term: term.since)
-    # The lead may have fallen back to a server that never gave it up.
+    # If B took over from A and then vanished, while A never stopped leading, the rest of A's term is a takeover too.
     if terms and not leadership.lasts_to_end(terms[-1]):
         still_leading = [
             term for term in leadership.observed_terms if leadership.lasts_to_end(term) and term not in terms
@@ -207,7 +218,8 @@ def leader_stays(recorded: Round, bound: float, returns: bool = False) -> Findin
     With `returns`, the old leader may come back and claim to lead. That is no change if it confirms no write, and gives
     up while its successor still leads.
     """
-    # Each set (shard) of the component is a store of its own.
+    # `led_component` is the product that the fault hit or, if that is a pooler or a Sentinel, the database behind it.
+    # Each of its sets (shards) is a store of its own.
     stores = [
         store
         for store, roles in roles_by_store(recorded).items()

@@ -36,28 +36,40 @@ class LossDistance(NamedTuple):
 def loss_distance(recorded: Round, lost: set[str], allowed_side: str) -> LossDistance:
     """Locate the writes with these ids. Loss is allowed `before`, `after` or `around` the fault.
 
+    For example, loss is allowed `before` a kill, and three lost writes were acknowledged 300 ms and 20 ms before it,
+    and 2 s after it. The result is `LossDistance(farthest_ms=300, on_wrong_side=1)`. A storm and a maintenance have no
+    wrong side.
+
     A write counts as acknowledged when its operation ends, because only then can the client rely on it.
     """
     lost_writes = [op for op in recorded.all_writes if op.id in lost]
     is_maintenance = any(event.kind == MAINTENANCE for event in recorded.events)
     if is_maintenance:
         return LossDistance(_ms_from_interruptions(recorded, lost_writes))
-    is_storm = any("waves" in event.data for event in recorded.events)
+    is_storm = any("waves" in event.data for event in recorded.events)  # a storm announces its waves of faults
     if is_storm:
         return LossDistance(_ms_from_nearest_fault(recorded, lost_writes))
+    return _distance_from_only_fault(recorded, lost_writes, allowed_side)
 
-    # A cloud provider may act long after our command, so the victim's last answer dates the fault better.
+
+def _distance_from_only_fault(recorded: Round, lost: list[Operation], allowed_side: str) -> LossDistance:
+    """Locate the lost writes of an ordinary round, which has one t0."""
+    # A cloud provider may start a failover long after our command. The proof of such a fault has the time of the old
+    # leader's last answer, which dates it better.
     t0 = recorded.proof.get("last_answer", recorded.fault_at)
-    offsets_ms = [ns_to_ms(op.end - t0) for op in lost_writes]  # negative before the fault
+    offsets_ms = [ns_to_ms(op.end - t0) for op in lost]  # negative before the fault
     if allowed_side == "around":
         return LossDistance(max(map(abs, offsets_ms), default=0.0))
     if allowed_side == "before":
-        servers = {op.server for op in lost_writes}
+        # A server may still acknowledge writes just after t0: victims die one by one, and t0 is not exact.
+        servers = {op.server for op in lost}
         surely_dead_at = {server: recorded.killed_at(server) + recorded.t0_uncertainty_ns for server in servers}
-        too_late = sum(op.end > surely_dead_at[op.server] for op in lost_writes)
-        return LossDistance(max((-ms for ms in offsets_ms if ms <= 0), default=0.0), on_wrong_side=too_late)
+        too_late = sum(op.end > surely_dead_at[op.server] for op in lost)
+        farthest_before_ms = max((-ms for ms in offsets_ms if ms <= 0), default=0.0)
+        return LossDistance(farthest_before_ms, on_wrong_side=too_late)
     too_early = sum(ms < -IN_FLIGHT_MS for ms in offsets_ms)
-    return LossDistance(max((ms for ms in offsets_ms if ms > 0), default=0.0), on_wrong_side=too_early)
+    farthest_after_ms = max((ms for ms in offsets_ms if ms > 0), default=0.0)
+    return LossDistance(farthest_after_ms, on_wrong_side=too_early)
 
 
 def fault_times_in_store(recorded: Round, store: str, *steps: str) -> list[int]:
@@ -83,13 +95,17 @@ def _ms_from_interruptions(recorded: Round, lost: list[Operation]) -> float:
     # The user's application may keep its data in any store, so every path counts if it has lost a write.
     lost_by_application = any(store.startswith(USER_PATH_PREFIX) for store in stores)
     moments = []
-    for path in recorded.recorded_paths:
+    for path in recorded.recorded_paths:  # a path is one client, such as `postgresql/fresh`
         if store_of(path) in stores or lost_by_application:
-            operations = recorded.operations_on(path)
-            first_failures = [op for last, op in pairwise(operations) if last.outcome == "ok" and op.outcome != "ok"]
-            acknowledged = (op for op in operations if op.writes and op.outcome == "ok")
-            first_of_new_leaders = [op for last, op in pairwise(acknowledged) if last.server != op.server]
-            moments += [op.start for op in (*first_failures, *first_of_new_leaders)]
+            moments += _disruption_times(recorded.operations_on(path))
     moments = moments or [recorded.events[-1].at]
     distances = (min(abs(op.end - at) for at in moments) for op in lost)
     return max(map(ns_to_ms, distances), default=0.0)
+
+
+def _disruption_times(operations: list[Operation]) -> list[int]:
+    """Return when (ns) one client's operations began to fail, and when another server began to take its writes."""
+    first_failures = [op for last, op in pairwise(operations) if last.outcome == "ok" and op.outcome != "ok"]
+    acknowledged = (op for op in operations if op.writes and op.outcome == "ok")
+    first_of_new_leaders = [op for last, op in pairwise(acknowledged) if last.server != op.server]
+    return [op.start for op in (*first_failures, *first_of_new_leaders)]

@@ -26,41 +26,50 @@ LOCKED_OUT_OUTCOMES = {"gave up": "gave up", "crowded": "found too many others w
 
 @checks(ARRIVALS, HISTORY, LOCUST_REQUESTS, TIMELINE, T0, sampled=False)
 def check(recorded: Round, bound: float, in_outage: bool = False) -> Finding:
-    """Check that at most `bound` people never got in. Only `in_outage` counts those in an outage.
+    """Check that at most `bound` people never got in, in one round (one injection of a fault).
 
-    A person gives up within seconds, so counting those would overrule the promise that says how long it may last.
+    A person who comes while logins are down is excused, unless `in_outage` is set. Another promise limits how long
+    such an outage may last. People give up within seconds, so counting them would fail an outage within that limit.
     """
     arrived = [each for each in recorded.arrivals if each.end > recorded.fault_at and each.outcome != "behind"]
     locked_out = [each for each in arrived if each.outcome in LOCKED_OUT_OUTCOMES]
-    before_fault = _locked_out_before_fault(recorded)
-    after_fault = locked_out
+    unexcused_before_fault = _locked_out_before_fault(recorded)
+    unexcused_after_fault = locked_out
     if locked_out and not in_outage:
-        after_fault = _visits_outside(login_outages(recorded), locked_out)
-    counted = before_fault + after_fault
+        unexcused_after_fault = _visits_outside(login_outages(recorded), locked_out)
+    unexcused = unexcused_before_fault + unexcused_after_fault
 
-    if len(counted) > bound:
-        fates = Counter(LOCKED_OUT_OUTCOMES[each.outcome] for each in counted)
-        detail = ": " if in_outage else " while logins were up: "
-        detail += ", ".join(f"{count} {fate}" for fate, count in fates.items())
-        if before_fault:
-            detail += f" ({len(before_fault)} before the fault)"
-        fact = Fact(What.LOCKED_OUT, count=len(counted), of=len(arrived) + len(before_fault), detail=detail)
-        return Finding.of("fail", len(counted), fact)
+    if len(unexcused) > bound:
+        detail = _describe_fates(unexcused, len(unexcused_before_fault), in_outage)
+        everybody = len(arrived) + len(unexcused_before_fault)
+        fact = Fact(What.LOCKED_OUT, count=len(unexcused), of=everybody, detail=detail)
+        return Finding.of("fail", len(unexcused), fact)
     if not any(each.outcome == "in" for each in arrived):
         return unknown("no arriving person was seen to get in after the fault")
     if incomplete := describe_missing_arrivals(recorded):
         return unknown(incomplete)
 
     why = f"{len(arrived) - len(locked_out)} of {len(arrived)} people got in"
-    if excused := len(locked_out) - len(after_fault):
+    if excused := len(locked_out) - len(unexcused_after_fault):
         why += f"; {excused} came while logins were down"
-    return Finding("pass", len(counted), why)
+    return Finding("pass", len(unexcused), why)
+
+
+def _describe_fates(locked_out: list[Arrival], count_before_fault: int, in_outage: bool) -> str:
+    """Return the end of the sentence about a failure, such as ` while logins were up: 3 gave up`."""
+    fates = Counter(LOCKED_OUT_OUTCOMES[each.outcome] for each in locked_out)
+    detail = ": " if in_outage else " while logins were up: "
+    detail += ", ".join(f"{count} {fate}" for fate, count in fates.items())
+    if count_before_fault:
+        detail += f" ({count_before_fault} before the fault)"
+    return detail
 
 
 def login_outages(recorded: Round) -> list[Span]:
-    """Return when logins were down after the fault, for the login prober or for Locust (ns).
+    """Return the spans (ns) after the fault in which logins were down, for Locust or for our own login client.
 
-    An interruption without a failure excuses nobody, because a promise that no login fails does not limit it.
+    A span in which logins only waited, and none failed, is left out. The promise that no login fails would not limit
+    such a span, so it must not excuse any person.
     """
     t0 = recorded.fault_at
     spans: list[Span] = []

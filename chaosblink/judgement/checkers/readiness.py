@@ -93,6 +93,9 @@ def stores_that_lost_most_data(recorded: Round, *, beyond_turnover: bool = False
 
     A store's turnover is the data that ordinary use may remove, such as caches and queues. With `beyond_turnover`, a
     store counts only if it has also lost most of its other data. That alone is enough to break a promise.
+
+    For example, a store has 100 MB, of which 80 MB are turnover. With 30 MB left, it counts only without
+    `beyond_turnover`. With 5 MB left, it counts either way, because that is less than half of the other 20 MB.
     """
     readiness = recorded.readiness
     if readiness is None or readiness.deletes_data:
@@ -119,6 +122,8 @@ def has_vanished(before: Size, after: Size) -> bool:
 
     Only the turnover before the fault counts, because a new leader has other statistics.
     """
-    if before.keys is None:
-        return is_mostly_gone(Size(before.bytes - before.turnover), after)
-    return is_mostly_gone(Size(before.bytes, before.keys, expiring=max(before.expiring, before.turnover)), after)
+    if before.keys is None:  # the store counts no keys, so its turnover is in bytes
+        lasting = Size(before.bytes - before.turnover)
+    else:  # its turnover is in keys, which we treat like those that expire
+        lasting = Size(before.bytes, before.keys, expiring=max(before.expiring, before.turnover))
+    return is_mostly_gone(lasting, after)

@@ -26,7 +26,10 @@ from chaosblink.recording.files import HISTORY, STOCK_WRITES, TIMELINE
 
 @dataclass(frozen=True, slots=True)
 class Tolerance:
-    """How much slower a quantile of the latency may be after a fault: by a factor, plus a time."""
+    """How much slower a quantile of the latency may be after a fault: by a factor, plus a time.
+
+    With the factor 3 and 100 ms, a median of 20 ms may rise to 160 ms.
+    """
 
     name: str
     quantile: float
@@ -50,8 +53,13 @@ MIN_COMPARED_OPERATIONS = 3
 def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Finding:
     """Check that at most `bound` clients have more errors or higher latency at the round's end than before the fault.
 
-    A client also counts if it was without service for over 3 s between the previous round and the fault.
-    `margin` is a factor on the tolerances for latency.
+    A client counts in any of these cases:
+
+    1. It was without service for over 3 s between the previous round and the fault.
+    2. Its last window has errors, or is too slow. `margin` is a factor on the tolerances for latency.
+    3. It had recovered, but rare failures (relapses) kept coming for as long as the run watched.
+
+    The result is unknown if a client already had errors just before the fault, or was recorded too briefly.
     """
     clients = list(recorded.clients.values())
     injected_at = injection_start(recorded)
@@ -82,7 +90,8 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
 
 
 def paths_still_relapsing(recorded: Round) -> dict[str, str]:
-    """Return a sentence for each path whose rare failures went on for as long as the run watched."""
+    """Return a sentence for each client, by its name (path), whose rare failures lasted while the run watched."""
+    # round.json has this moment only if the run gave up waiting for the relapses to end.
     since = recorded.settings.get(relapses.IN_DOUBT_SINCE)
     return relapses.lasting_relapses(recorded.clients.values(), injection_start(recorded), since) if since else {}
 

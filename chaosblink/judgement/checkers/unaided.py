@@ -1,6 +1,8 @@
 """Checks that the platform recovers by itself: no client may still be without service when we undo the fault.
 
-The run keeps the fault in place until every client is served again, or until the promised time has clearly passed.
+The run holds the fault in place until every client is served again, or until the promised time has clearly passed. A
+`Round` is the record of one such fault, which took effect at `fault_at`. We began to undo it at `hold_ended_at`, which
+is None for a fault that was not held in this way. Both are in ns.
 """
 
 from __future__ import annotations
@@ -48,7 +50,10 @@ def recovers_unaided(recorded: Round, bound: float) -> Finding:
 
 
 def fate_if_down_at_undo(recorded: Round, client: Client) -> str:
-    """Return BACK_ONLY_AFTER_UNDO or NEVER_BACK if any kind of the client's requests was failing at the undo."""
+    """Return what became of a client that was down at the undo: BACK_ONLY_AFTER_UNDO or NEVER_BACK; else empty.
+
+    A client is down if any one kind of its requests failed shortly before the undo, and never succeeded in that time.
+    """
     if (undone := recorded.hold_ended_at) is None:
         return ""
     since = _success_needed_since(recorded, client)

@@ -2,6 +2,9 @@
 
 A promise is a release gate. Each entry lets some promises be broken until a day, and up to a *ceiling*: the worst
 figure that it accepts. An entry has one waiver for each promise that it names.
+
+A `Verdict` is the result of one promise in one experiment, and its `key` is `experiment/promise`. It is NOT_KEPT if it
+is "fail", "unknown" (evidence is missing), or "not timed" (our machine was too slow to judge a time).
 """
 
 from __future__ import annotations
@@ -118,5 +121,11 @@ def expiry_failures(entries: list[KnownFailure], day: date) -> Iterator[RunFailu
 
 
 def _can_exceed(verdict: Verdict) -> bool:
-    """Return false for a promise that is merely not timed, and lacks a figure to compare with the ceiling."""
-    return verdict.verdict == FAIL or verdict.measured.is_complete or verdict.measured.too_small
+    """Return whether a verdict that its entry does not cover counts as above the ceiling.
+
+    A failure always does. Another verdict does not if a round lacks the figure to compare with the ceiling, unless the
+    promise went untimed because the machine had no idle CPU.
+    """
+    every_round_has_figure = verdict.measured.is_complete
+    machine_had_no_idle_cpu = verdict.measured.too_small
+    return verdict.verdict == FAIL or every_round_has_figure or machine_had_no_idle_cpu

@@ -37,14 +37,18 @@ class Impact(Generic[RoundT]):
     downtime: Downtime[RoundT]
     """The worst time of any writer, including the user's applications."""
     to_explain: Downtime[RoundT]
-    """The same, unless an application stayed down: that says nothing about its store."""
+    """The downtime that the row explains. It is `downtime`, unless the worst writer never recovered.
+
+    Then the promises about applications are left out: an application that stays down says nothing about its database.
+    """
 
 
 def impact_of(verdicts: Sequence[Verdict], rounds: Sequence[RoundT]) -> Impact[RoundT]:
     """Return the impact of an experiment with these rounds, and these verdicts on its promises."""
     rounds = _with_valid_times(verdicts, rounds)
     downtime = downtimes_worst_first(verdicts, rounds)[0]
-    stays_down = downtime.worst and not downtime.worst.complete
+    worst_round = downtime.worst
+    stays_down = worst_round and not worst_round.complete  # `complete` means that writes were back at the end
     return Impact(
         writes=write_impact(verdicts, rounds),
         logins=login_impact(verdicts, rounds),
@@ -56,27 +60,28 @@ def impact_of(verdicts: Sequence[Verdict], rounds: Sequence[RoundT]) -> Impact[R
 
 
 def _with_valid_times(verdicts: Sequence[Verdict], rounds: Sequence[RoundT]) -> list[RoundT]:
-    """Remove the times of each attempt that does not count, unless it proves that a time was late."""
-    late_times = [each for each in verdicts if each.verdict == FAIL and get_checker(each.checker).TIMING]
-    numbers_proving_lateness = {fact.round for each in late_times for fact in each.facts}
-    not_counted = (
-        attempts.numbers_not_counted(
-            [*filter(is_about_logins, verdicts)], [measured_round.recorded for measured_round in rounds]
-        )
-        - numbers_proving_lateness
-    )
-    return [
-        _without_times(measured_round) if measured_round.recorded.number in not_counted else measured_round
-        for measured_round in rounds
-    ]
+    """Return all rounds, but without the times of the replaced attempts.
+
+    An attempt that broke a promise about time keeps its times, because a failure always counts.
+    """
+    failed_on_time = [each for each in verdicts if each.verdict == FAIL and get_checker(each.checker).TIMING]
+    late_numbers = {fact.round for each in failed_on_time for fact in each.facts}  # each fact names its round
+    # A repeat may be too slow itself, so only a verdict knows which attempt counted. We follow those about logins.
+    login_verdicts = [each for each in verdicts if is_about_logins(each)]
+    replaced_numbers = attempts.numbers_not_counted(login_verdicts, [each.recorded for each in rounds])
+    not_counted = replaced_numbers - late_numbers
+    return [_without_times(each) if each.recorded.number in not_counted else each for each in rounds]
 
 
 def _without_times(measured_round: RoundT) -> RoundT:
-    """Keep the stores' figures. If the recording is whole, also keep its outages, which are shown as not counted."""
-    paths = [] if "own_trouble" in measured_round.recorded.settings else measured_round.paths
+    """Return a round without its figures on how clients were served. Those on stored data stay.
+
+    The outage of each client (`paths`) stays too unless the recording broke. The report shows it as not counted.
+    """
+    recording_broke = "own_trouble" in measured_round.recorded.settings
     return replace(
         measured_round,
-        paths=paths,
+        paths=[] if recording_broke else measured_round.paths,
         logins=None,
         served=ServiceFigures(),
         people=Counter(),

@@ -38,6 +38,8 @@ ROOTLESS = "{{.Host.Security.Rootless}}"
 def find_engine(entry: dict[str, Any]) -> dict[str, str]:
     """Return the keys `engine`, `ssh` and perhaps `engine_socket` for an entry: the program that answers, and where.
 
+    If both programs answer, the first that has the entry's first container wins. If neither has it, the first wins.
+
     A fault is undone by a timer next to the engine. So a context that leads through ssh is followed to its machine.
     """
     host = Host.from_entry(entry)
@@ -51,10 +53,10 @@ def find_engine(entry: dict[str, Any]) -> dict[str, str]:
             program = "podman" if candidate == "docker" and shell.succeeds(IS_PODMAN) else candidate
             try:
                 engine_host = _host_of_engine(shell, program)
+                socket_prefix = ""
                 # An engine on another machine is not tried now, because that would cost another login.
-                is_here = engine_host.destination == host.destination
-                socket_prefix = _socket_variables(engine_host) if is_here else ""
-                if is_here:
+                if engine_host.destination == host.destination:
+                    socket_prefix = _socket_variables(engine_host)
                     shell.run(f"{socket_prefix}{program} ps --quiet")  # fails unless the engine answers
             except CommandFailed as error:
                 errors.append(str(error))
@@ -156,6 +158,7 @@ class Container(HostedServer):
     """A server that is a container. Its entry has `engine` and `ssh` as `find_engine` returns them."""
 
     def functions(self) -> str:
+        """Return the functions for its `shell`, such as `inside`, which runs a command in the container."""
         return (
             shell_assignments(engine=self.entry["engine"], container=self.name)
             + load_script("timer")

@@ -363,7 +363,7 @@ GROUP BY 1, 2, 3, 4
 
 
 def _why_not_synchronous(state: str = "not connected", sync: str = "", has_slot: bool = False) -> str:
-    """Return what is wrong with a standby, given its row of REPLICATION; empty if nothing is."""
+    """Return what is wrong with a standby, given its row of `_SENDERS_QUERY`, if any; empty if nothing is."""
     if state != "streaming":
         return f"is {state}"
     if sync not in ("quorum", "sync"):

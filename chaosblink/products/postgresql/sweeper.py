@@ -70,6 +70,9 @@ END $$
 
 When the session `lifeline` is gone, it cancels all of them and ends within 10 s. It runs on the server, so it does this
 even if the sweeper dies together with the client, as in a pod that is killed.
+
+Both counters count turns of 0.1 s: `quiet` those in a row without a slow statement, and `since_end` those since the
+lifeline vanished. A statement carries its own deadline in a comment, as in `/* NAME 2000 ms */ INSERT ...`.
 """
 NO_TIMEOUTS = """
 SELECT set_config(name, '0', false) FROM pg_settings
@@ -144,7 +147,7 @@ def _detach_and_sweep(spec: Spec, name: str, pipe: int, held_by_sweeper: int) ->
         keep = {2, pipe, held_by_sweeper}  # 2 is stderr
         for number in {int(entry.name) for entry in Path("/proc/self/fd").iterdir()} - keep:
             os.dup2(nothing, number)
-        raise_priority()  # raises this process's priority
+        raise_priority()
         asyncio.run(_SweeperProcess(spec, name).run(pipe))
     except Exception:
         traceback.print_exc(file=sys.stderr)
@@ -159,6 +162,7 @@ class _SweeperProcess:
         self._spec, self._name = spec, name
         self._client_ended = False
         self._servers_to_sweep: set[Instance] = set()
+        """The servers that need one more `SWEEP`. Each is removed when that begins, so a later wake-up repeats it."""
         self._tasks: dict[Instance, asyncio.Task[None]] = {}
         self._lifelines: dict[Instance, Connection] = {}
 

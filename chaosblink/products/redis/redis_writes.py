@@ -28,30 +28,46 @@ from chaosblink.recording.files import WORKLOAD
 
 def redis_writes(recorded: Round) -> dict[str, WriteTally]:
     """Count the `plain` and the `confirmed` writes to the Redis under fault; a kind without writes is left out."""
-    if recorded.led_component != "redis":  # the fault hit another product
+    if recorded.led_component != "redis":  # the fault hit neither Redis nor its Sentinels
         return {}
+    # There is one copy for each server that could be read. It lists the acknowledged ids which that server lacks.
     copies = compare_with_final_reads(recorded.all_writes, recorded.final_reads, recorded.store)
-    lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
+    lost_ids = {write_id for copy in copies for write_id in (*copy.lost, *copy.lost_plain)}
     master_was_read = any(copy.role in LEADER_ROLES for copy in copies)
-    every_writer_waits = only_confirmed_count(recorded)
-    is_managed_service = MANAGED_ENDPOINT in recorded.proof
-    waiting_writers = () if is_managed_service else PATIENT_KINDS
-    ids_by_category: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
-    for op in recorded.all_writes:
-        if op.outcome == "ok" and store_of(op.path) == recorded.store:
-            waited = not skips_replica_wait(op) and (every_writer_waits or client_kind_of(op.path) in waiting_writers)
-            ids_by_category["confirmed" if waited else "plain"].add(op.id)
+    ids_by_category = _acknowledged_ids_by_category(recorded)
     longest_wait_ms = _longest_wait_ms(recorded)
     tallies = {}
     for category, ids in ids_by_category.items():
         if ids:
-            lost_count = len(ids & lost) if master_was_read else None
-            tallies[category] = WriteTally(len(ids), lost_count, longest_wait_ms if category == "confirmed" else None)
+            lost_count = len(ids & lost_ids) if master_was_read else None  # unknown without the master's data
+            waited_ms = longest_wait_ms if category == "confirmed" else None
+            tallies[category] = WriteTally(len(ids), lost=lost_count, waited_ms=waited_ms)
     return tallies
 
 
+def _acknowledged_ids_by_category(recorded: Round) -> dict[str, set[str]]:
+    """Sort the acknowledged writes to the Redis under fault into `plain` and `confirmed`, by the writer of each."""
+    only_confirmed_must_survive = only_confirmed_count(recorded)
+    is_managed_service = MANAGED_ENDPOINT in recorded.proof  # the proof of its failover names its endpoint
+    ids_by_category: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
+    for op in recorded.all_writes:
+        if op.outcome != "ok" or store_of(op.path) != recorded.store:
+            continue
+        if skips_replica_wait(op):  # its path marks it as plain
+            sent_wait = False
+        elif only_confirmed_must_survive:  # in such a round, every write without that mark sends WAIT
+            sent_wait = True
+        else:
+            sent_wait = client_kind_of(op.path) in PATIENT_KINDS and not is_managed_service
+        ids_by_category["confirmed" if sent_wait else "plain"].add(op.id)
+    return ids_by_category
+
+
 def _longest_wait_ms(recorded: Round) -> float | None:
-    """Return the longest time in which WAIT confirmed nothing, up to the end of the last attempt."""
+    """Return the longest time in which WAIT confirmed nothing, up to the end of the last attempt.
+
+    Only the writer PATIENT_CONFIRMED counts. None if the round lacks it, or if it got no confirmation at all.
+    """
     tried = [op for op in recorded.patient if client_kind_of(op.path) == PATIENT_CONFIRMED]
     confirmed = sorted(op.end for op in tried if op.outcome == "ok")
     if not confirmed:

@@ -24,14 +24,13 @@ _HVAC_TIMEOUT_S = 30
 
 def hvac_client(spec: Spec) -> Write:
     """Return a write through hvac. It knows only one host, so an application with a list has a client for each."""
-    search = HostSearch(
-        [_client(spec, route) for route in VaultRoute.of(spec).host_routes()]
-    )  # stays with a host that works
+    write_for_each_host = [_client(spec, route) for route in VaultRoute.of(spec).host_routes()]
+    search = HostSearch(write_for_each_host)  # stays with a host until it fails, and then offers another one first
 
     def write() -> object:
-        chosen = search.order()[0]
-        with search.trying(chosen):
-            return chosen()
+        write_to_host = search.order()[0]
+        with search.trying(write_to_host):  # remembers whether this host works
+            return write_to_host()
 
     return write
 

@@ -4,7 +4,9 @@ During a fault, our writers create KV secrets whose names are unique ids. Afterw
 `position`, lets each standby `wait` for it, and compares each server's `ids` with the acknowledged ones. Before a run,
 it calls `concerns` and `check`.
 
-The *service* is the address that applications use. `_route` has that address and our token or AppRole.
+The *service* is the address that applications use. `_route` has that address and our token or AppRole. If the service
+is a list of hosts, `host_routes()` has one route for each. A *path* is one of our clients. A patient one has no
+deadline, and a stock client is an ordinary library with its defaults.
 """
 
 from __future__ import annotations
@@ -142,7 +144,11 @@ class Vault(Store):
         return None
 
     def _unlisted_behind(self, service: Instance) -> Instance | None:
-        """Return the leader behind the clients' address if it is none of the listed servers, and stays the same."""
+        """Return the service under its leader's name if that leader is none of the listed servers; otherwise None.
+
+        We ask the service before and after the listed servers, so that an election meanwhile does not mislead us.
+        LockedOut if Vault refuses our token.
+        """
         self._token = self._log_in(service)
         with self._connect_with_token(service) as client:
             if client.request("LIST", self._metadata_path, timeout=REPLY_TIMEOUT_S).status_code == 403:
@@ -237,15 +243,11 @@ class Vault(Store):
             raise PlatformError(f"{len(left)} secrets are left")
 
     def _delete_secrets(self, leader: Instance, ids: list[str]) -> None:
+        def delete(name: str) -> None:
+            require_success(_request_despite_quota(client, "DELETE", f"{self._metadata_path}/{name}"))
+
         with self._connect_with_token(leader) as client, ThreadPoolExecutor(8) as pool:
-            list(
-                pool.map(
-                    lambda name: require_success(
-                        _request_despite_quota(client, "DELETE", f"{self._metadata_path}/{name}")
-                    ),
-                    ids,
-                )
-            )
+            list(pool.map(delete, ids))  # reading the results raises the first error
 
     def _connect_with_token(self, instance: Instance) -> httpx.Client:
         client = self._connect(instance)

@@ -1,8 +1,15 @@
 """Words the length of an outage and its promised limit, for the cells about writes, logins and applications.
 
-An `OutageTime` has three lengths, all from the worst round. `ms` is the whole outage. `limited_ms` is the part to which
-the promise's `bound` applies, such as the longest interruption or the time after the fault ended; its `checker` decides
-which. `judged_ms` is the figure on which the verdict rests, and is usually the same as `limited_ms`.
+The report has a table with one row for each fault, and these are its cells. A promise is an assertion with a `bound`,
+such as "no interruption lasts over 5 s". Its `checker` says what the bound limits: the whole outage, or only a part,
+such as each interruption or the time after the fault's end. LIMIT_SUFFIXES has the words for each such part.
+
+An `OutageTime` has three lengths. If writes stop for 2 s and later for 3 s under the promise above, then:
+
+- `ms` is 5 s, the whole outage. The cell shows this.
+- `limited_ms` is 3 s, the part to which the bound applies.
+- `judged_ms` is 3 s too, the figure on which the verdict rests. It differs from `limited_ms` if single failures went on
+  beyond the bound, or if an earlier release judged the run (`by_older_rule`), which ignored requests that only waited.
 """
 
 from __future__ import annotations
@@ -45,14 +52,11 @@ def describe_promised_time(time: OutageTime, if_no_failure: str) -> str:
 def describe_limit(time: OutageTime, clients: str) -> LimitText:
     """Return the limit that stands beside the outage of these `clients`, such as `writes`.
 
-    If a reader could not compare the two, the limit moves into a remark.
+    If the verdict rests on another time than the one in the cell, a bare limit would mislead. It then moves into a
+    remark that names that other time.
     """
     if not time.bound:
-        if not time.ms:
-            return LimitText()
-        if time.allows_no_failure:  # requests may wait, so only a failed one is shown as exceeding 0 s
-            return LimitText("0 s" if time.verdict in (FAIL, NOT_TIMED) else "")
-        return LimitText(NO_LIMIT)
+        return _describe_missing_bound(time)
     if remark := explain_surprising_verdict(time, time.bound, clients):
         return LimitText(remarks=(remark,))
     limit = format_duration(time.bound)
@@ -62,6 +66,17 @@ def describe_limit(time: OutageTime, clients: str) -> LimitText:
         return LimitText(limit)
     remark = f"{clients} down{LIMIT_SUFFIXES[time.checker]}: {format_duration(time.limited_ms)} (limit {limit})"
     return LimitText(remarks=(remark,))
+
+
+def _describe_missing_bound(time: OutageTime) -> LimitText:
+    """Return the text beside an outage whose length no promise limits."""
+    if not time.ms:  # there was no outage, or it was not measured
+        return LimitText()
+    if not time.allows_no_failure:
+        return LimitText(NO_LIMIT)
+    # The promise is that no request fails. Requests may wait, so an outage exceeds "0 s" only if that was not kept.
+    was_not_kept = time.verdict in (FAIL, NOT_TIMED)
+    return LimitText("0 s" if was_not_kept else "")
 
 
 def explain_surprising_verdict(time: OutageTime, bound: float, clients: str) -> str:

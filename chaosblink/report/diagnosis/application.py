@@ -25,17 +25,24 @@ RECONNECT_ADVICE = (
 
 
 def outage_outlasting_store(broken: Verdict, verdicts: Sequence[Verdict], figures: RoundFigures) -> Outage | None:
-    """Return the outage of an application under the broken promise, if it clearly outlasted that of the store."""
+    """Return an application's outage that lasted at least 1 s (BRIEF_STAGE_MS) longer than the store's; else None.
+
+    `broken` is the verdict on the promise that failed, `verdicts` are all of its experiment, and `figures` are the
+    measurements of one round. The application is not blamed if the store itself came back late, or never.
+    """
     store_downtime = _store_downtime(verdicts, figures)
-    store_outage = store_downtime.worst
-    if not store_outage or not store_outage.complete:
+    store_outage = store_downtime.worst  # that of the path which could not write for longest
+    if not store_outage or not store_outage.complete:  # no path wrote, or writes were not back at the end
         return None
+    # The promise may also have failed on logins alone. `in_time` looks only at the writes.
     store_was_late = store_downtime.verdict == FAIL and not store_downtime.in_time
-    is_an_application = store_outage.outage.path.startswith(USER_PATH_PREFIX)  # then there is no store to compare with
+    # Without a promise about the store's writes, that path may be an application's, and then we cannot compare.
+    is_an_application = store_outage.outage.path.startswith(USER_PATH_PREFIX)
     if store_was_late or is_an_application:
         return None
-    applications = [path for path in broken.terms.paths if path.startswith(USER_PATH_PREFIX)]
-    outages = (path.outage for path in figures.paths if path.path in applications and path.outage)
+    promised_paths = broken.terms.paths
+    applications = [path for path in promised_paths if path.startswith(USER_PATH_PREFIX)]
+    outages = (client.outage for client in figures.paths if client.path in applications and client.outage)
     return next((outage for outage in outages if outage.ms >= store_outage.ms + BRIEF_STAGE_MS), None)
 
 

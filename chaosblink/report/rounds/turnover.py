@@ -115,12 +115,17 @@ def _changes_while_served(recorded: Round) -> Iterator[_ServerChange]:
         # What restarts during a failover, such as a proxy, is part of that failover.
         if failover_end is not None and change.at < failover_end:
             continue
-        ongoing_since = (start for start, end in outages if start < change.at < end)
-        already_failing = any(
-            start < at < change.at - _OBSERVER_LAG_NS for start in ongoing_since for at in failure_times
-        )
-        if not already_failing:
+        if not _was_already_failing(change, outages, failure_times):
             yield change
+
+
+def _was_already_failing(change: _ServerChange, outages: list[tuple[float, float]], failure_times: list[int]) -> bool:
+    """Return whether a change came during an outage in which a login had already failed clearly before it."""
+    earliest_effect_at = change.at - _OBSERVER_LAG_NS
+    for start, end in outages:
+        if start < change.at < end and any(start < at < earliest_effect_at for at in failure_times):
+            return True
+    return False
 
 
 def _end_of_failover(recorded: Round, login_outages: list[tuple[float, float]]) -> float | None:
@@ -157,7 +162,8 @@ def _server_changes(recorded: Round) -> Iterator[_ServerChange]:
         yield from (each for each in _changes_in_role_events(server, events, t0, server in victims) if each.at >= t0)
 
     # If the fault takes its victims away, we know when they left. Kubernetes tells a pod before it removes it.
-    removes = traits_in_event(recorded.fault_events("bitten")[0]).removes
+    fault_took_effect = recorded.fault_events("bitten")[0]
+    removes = traits_in_event(fault_took_effect).removes  # such as "server" or "pod"; empty if it takes nothing away
     if not removes:
         return
     for server in victims:
@@ -174,7 +180,11 @@ def _was_leader(recorded: Round, server: str) -> bool:
 
 
 def _changes_in_role_events(server: str, events: list[Event], t0: int, is_victim: bool) -> Iterator[_ServerChange]:
-    """Yield the changes in a server's answers. A bystander that only answers late has not left."""
+    """Yield when a server began to answer, and when it left, unless it left as a leader.
+
+    A missing answer may be only a late one. So a server has left only if its error proves that it is `down`, or if the
+    fault has hit it.
+    """
     is_new_server = events[0].at > t0 and not is_victim
     arrival = _JOINED if is_new_server else _RETURNED
     role = ""  # empty while the server is away

@@ -5,13 +5,15 @@ state of its repmgrd, and its copy of `repmgr.nodes`, whose rows are the *record
 public methods. A `Finding` is a reason with an optional fix, and a `Risk` is one that the next failover may survive.
 
 The base class `Manager` provides `state(server)` (settings and statistics from SQL), `senders` (pg_stat_replication),
-and `candidates` (the standbys for which `why_not_eligible` is None).
+`standbys` (the followers that are in service), and `candidates` (the standbys for which `why_not_eligible` is None).
+`servers.if_healthy(fix)` gives a fix only while every server is in service, and otherwise asks to repair them first.
 """
 
 from __future__ import annotations
 
 import re
 import socket
+from collections.abc import Iterator
 from functools import cached_property
 
 from psycopg.conninfo import conninfo_to_dict
@@ -59,10 +61,12 @@ class Repmgr(Manager):
 
     @cached_property
     def _nodes(self) -> dict[Instance, Node]:
+        """What repmgr knows on each follower that answers."""
         sessions = (
             row for server in answering_servers(self.servers) for row in self.state(server).rows("pg_stat_activity")
         )
-        reader = NodeReader(next(row["datname"] for row in sessions if row["application_name"] == "repmgr"))
+        repmgr_database = next(row["datname"] for row in sessions if row["application_name"] == "repmgr")
+        reader = NodeReader(repmgr_database)
         asked = [server for server in self.servers.followers if self.servers.answers[server].role]
         self.servers.each(reader, asked)  # reads them in parallel; `read` then returns each result or raises its error
         return {server: self.servers.read(reader, server) for server in asked}
@@ -70,10 +74,14 @@ class Repmgr(Manager):
     @property
     def _active_records(self) -> list[Row]:
         """The records of the active nodes, as the first standby has them."""
-        return [row for node in list(self._nodes.values())[:1] for row in node.records.values() if row["active"]]
+        if not self._nodes:
+            return []
+        first_standby = next(iter(self._nodes.values()))
+        return [row for row in first_standby.records.values() if row["active"]]
 
     @property
     def _primary_record(self) -> Row:
+        """The record of the active primary; empty if there is none."""
         return next((row for row in self._active_records if row["type"] == "primary"), {})
 
     def _is_manual(self, standby: Instance) -> bool:
@@ -114,10 +122,7 @@ class Repmgr(Manager):
         return f"use repmgr's {words} with the repmgr.conf of {standby.name}"
 
     def _why_unregistered(self, standby: Instance) -> Finding | None:
-        """Return what is wrong with a standby's record, for which repmgrd may refuse to start.
-
-        The plain command to register it makes the primary its upstream, so that is proposed only if it is true.
-        """
+        """Return what is wrong with a standby's record, for which repmgrd may refuse to start."""
         node = self._nodes[standby]
         if node.daemon["id"] in (None, -1):  # the node's id is not known
             return None
@@ -129,14 +134,24 @@ class Repmgr(Manager):
             why = "is marked inactive in repmgr"
         else:
             return None
+        return Finding(why, self.servers.if_healthy(self._how_to_register(standby)))
+
+    def _how_to_register(self, standby: Instance) -> str:
+        """Return how to repair a standby's record.
+
+        `standby register --force` overwrites the record with the standby's id, and names the primary as its upstream.
+        So we propose it only if that record is no other server's, and the standby does stream from the primary.
+        """
+        node = self._nodes[standby]
+        node_name = node.conf_or_empty.get("node_name")
         fix = "give it a node_id of its own, and register it with the --upstream-node-id of the server that it follows"
-        is_its_own = not node.record or node.record["node_name"] == node.conf_or_empty.get("node_name")
-        streams = any(row["application_name"] == node.conf_or_empty.get("node_name") for row in self.senders)
-        if is_its_own and streams and node.record != self._primary_record:
+        has_own_id = not node.record or node.record["node_name"] == node_name
+        streams_from_primary = any(row["application_name"] == node_name for row in self.senders)
+        if has_own_id and streams_from_primary and node.record != self._primary_record:
             fix = self._repmgr_step(standby, "standby register --force")
         if not node.daemon["runs"]:
             fix += ", then start repmgrd there"
-        return Finding(why, self.servers.if_healthy(fix))
+        return fix
 
     def check_watching(self) -> Found:
         """Yield why repmgrd would not act. That is only a risk while it would act on some standby."""
@@ -171,15 +186,20 @@ class Repmgr(Manager):
 
     def _outlives_primary(self, record: Row) -> bool:
         """Return whether a node would still be there to vote after the primary's machine has died."""
-        if any(node.daemon["id"] == record["node_id"] for node in self._nodes.values()):
+        has_answered_us = any(node.daemon["id"] == record["node_id"] for node in self._nodes.values())
+        if has_answered_us:
             return True
-        if record["type"] != "witness":
+        if record["type"] != "witness":  # a standby that we have not read is alive if it streams
             return any(row["application_name"] == record["node_name"] for row in self.senders)
+        return self._witness_outlives_primary(record)
+
+    def _witness_outlives_primary(self, record: Row) -> bool:
+        """Return whether a witness runs, and on another machine than the primary. It does not stream, so we connect."""
         try:
             socket.create_connection(_address_in(record), CONNECT_TIMEOUT_S).close()
         except ConnectionRefusedError:
             return False
-        except OSError:
+        except OSError:  # we cannot reach it, but the servers may
             return self._has_spare_session()
         return not is_machine_of(self.servers, self.servers.leader, _address_in(record)[0])
 
@@ -208,18 +228,26 @@ class Repmgr(Manager):
         records = {server: self._nodes[server].record for server in self.candidates}
         ranked = sorted(records, key=lambda server: (-records[server]["priority"], records[server]["node_id"]))
         for rank, server in enumerate(ranked):
-            idle = self._why_idle(server)
-            commands = (
-                self._why_command_fails(server, setting) for setting in COMMAND_SETTINGS if setting != "follow_command"
-            )
-            for finding in [idle] if idle else filter(None, commands):
-                yield Risk(*finding) if rank else finding  # only the first is sure to win
+            is_expected_winner = rank == 0
+            for finding in self._obstacles_to_promotion(server):
+                yield finding if is_expected_winner else Risk(*finding)
+
+    def _obstacles_to_promotion(self, winner: Instance) -> Iterator[Finding]:
+        """Yield why a winner's repmgrd would not act, or else why each command of its promotion would fail."""
+        if idle := self._why_idle(winner):
+            yield idle
+            return
+        for setting in COMMAND_SETTINGS:
+            if setting != "follow_command" and (finding := self._why_command_fails(winner, setting)):
+                yield finding
 
     def check_following(self) -> Found:
         """Yield why a standby would not follow another one that is promoted."""
         for server in self.standbys:
             record = self._nodes[server].record
-            must_move = set(self.candidates) - {server} and (not record or self._follows_primary(record))
+            another_may_win = bool(set(self.candidates) - {server})
+            # A standby that follows another standby keeps its upstream.
+            must_move = another_may_win and (not record or self._follows_primary(record))
             if must_move and (finding := self._why_idle(server) or self._why_command_fails(server, "follow_command")):
                 yield finding
 
@@ -245,30 +273,41 @@ class Repmgr(Manager):
         )
 
     def check_understood(self) -> Found:
+        """Yield what may affect a failover in ways that we cannot predict.
+
+        `NotUnderstood` makes the verdict inconclusive. `Unexamined` is only listed for the user.
+        """
         yield from super().check_understood()
-        for server in (server for server in self.standbys if self._nodes[server].daemon["runs"]):
-            node, state = self._nodes[server], self.state(server)
-            yield from known.doubts_in_repmgr_conf(node.conf, server.name)
-            must_move = bool(set(self.candidates) - {server})
-            for setting in COMMAND_SETTINGS:
-                is_run = must_move if setting == "follow_command" else server in self.candidates
-                is_custom = not is_usual_command(setting, node.conf.get(setting, ""))
-                if is_run and is_custom and not self._why_command_fails(server, setting):
-                    yield NotUnderstood(setting, server.name, "it is not the usual command")
-            if "data_directory" in node.missing_files:
-                yield NotUnderstood("data_directory", server.name, "repmgr.conf names a folder without a database")
-            if must_move and state.settings.get("primary_slot_name") and not node.record.get("slot_name"):
-                yield NotUnderstood("primary_slot_name", server.name, "repmgr does not create it on a new primary")
-            if self._primary_record:
-                leader = self.servers.leader
-                if leads_elsewhere(*_address_in(self._primary_record), leader, self.state(leader), server):
-                    yield NotUnderstood("conninfo", leader.name, "repmgrd may watch another server")
-            if node.conf.get("event_notification_command"):
-                yield Unexamined("what repmgr's event_notification_command does")
+        for server in self.standbys:
+            if self._nodes[server].daemon["runs"]:
+                yield from self._doubts_about(server)
         if sum(row["type"] == "primary" for row in self._active_records) > 1:
             yield NotUnderstood("active_primaries", why="repmgr has records of several")
 
+    def _doubts_about(self, standby: Instance) -> Found:
+        """Yield what we cannot predict on one standby whose repmgrd runs."""
+        node, state = self._nodes[standby], self.state(standby)
+        yield from known.doubts_in_repmgr_conf(node.conf, standby.name)  # settings whose effect we do not know
+        another_may_win = bool(set(self.candidates) - {standby})
+        for setting in COMMAND_SETTINGS:
+            # A loser of the election runs follow_command, and the winner runs the others.
+            may_be_run = another_may_win if setting == "follow_command" else standby in self.candidates
+            is_custom = not is_usual_command(setting, node.conf.get(setting, ""))
+            if may_be_run and is_custom and not self._why_command_fails(standby, setting):
+                yield NotUnderstood(setting, standby.name, "it is not the usual command")
+        if "data_directory" in node.missing_files:
+            yield NotUnderstood("data_directory", standby.name, "repmgr.conf names a folder without a database")
+        if another_may_win and state.settings.get("primary_slot_name") and not node.record.get("slot_name"):
+            yield NotUnderstood("primary_slot_name", standby.name, "repmgr does not create it on a new primary")
+        if self._primary_record:
+            leader = self.servers.leader
+            if leads_elsewhere(*_address_in(self._primary_record), leader, self.state(leader), standby):
+                yield NotUnderstood("conninfo", leader.name, "repmgrd may watch another server")
+        if node.conf.get("event_notification_command"):
+            yield Unexamined("what repmgr's event_notification_command does")
+
     def check_rejoining(self) -> Found:
+        """Yield why pg_rewind could not turn the old primary into a standby."""
         return self.check_rewind_prerequisites()
 
     def unlisted_members(self) -> list[str]:

@@ -127,7 +127,10 @@ class Manager:
         return False
 
     def check_understood(self) -> Found:
-        """Yield the settings and states that no rule judges."""
+        """Yield the settings and states whose effect on a failover we cannot predict; `known` lists those that we can.
+
+        Such a `NotUnderstood` makes the verdict inconclusive.
+        """
         for server in self.standbys:
             rows = self.state(server).rows("pg_settings")
             changed = {row["name"]: row["changed"] for row in rows if known.AFFECTS_FAILOVER.fullmatch(row["name"])}
@@ -258,20 +261,34 @@ class Manager:
         return Finding(f"pg_hba.conf of {successor.name} admits no replication from {follower.name}")
 
     def _replication_logins(self, follower: Instance, successor: Instance) -> list[tuple[str, str]]:
-        """Return each user and address with which a follower may log in to its new primary; empty where not known."""
-        # The old primary streams from no server yet, so we assume that it will use its successor's replication user.
-        is_primary = follower == self.servers.leader
+        """Return each user and address with which a follower may log in to its new primary; "" for an unknown one."""
+        is_old_primary = follower == self.servers.leader
         with suppress(NotChecked):
-            name = self.name_of(successor if is_primary else follower)
-            rows = [row for row in self.senders if row["application_name"] == name]
-            if rows and not is_primary:
-                return [(row["usename"], row["address"] or "") for row in rows]
-            if rows:
-                user = rows[0]["usename"]
-                hosts = [row["sender_host"] or "" for row in self.state(successor).rows("pg_stat_wal_receiver")]
-                if addresses := [host for host in (*hosts, follower.address) if dns_cache.is_ip_address(host)]:
-                    return [(user, "" if ip_address(address).is_loopback else address) for address in addresses]
+            if is_old_primary:
+                logins = self._logins_of_old_primary(follower, successor)
+            else:  # a standby keeps the login with which it streams now
+                logins = [(row["usename"], row["address"] or "") for row in self._senders_to(follower)]
+            if logins:
+                return logins
         return [("", "")]
+
+    def _logins_of_old_primary(self, primary: Instance, successor: Instance) -> list[tuple[str, str]]:
+        """Guess the logins of the present primary, which streams from no server yet; none if we cannot.
+
+        We assume that it will use its successor's replication user. Its address is the one from which the successor
+        streams now, or the one at which we reach it. A loopback address tells nothing, and counts as unknown.
+        """
+        if not (rows := self._senders_to(successor)):
+            return []
+        user = rows[0]["usename"]
+        hosts = [row["sender_host"] or "" for row in self.state(successor).rows("pg_stat_wal_receiver")]
+        addresses = [host for host in (*hosts, primary.address) if dns_cache.is_ip_address(host)]
+        return [(user, "" if ip_address(address).is_loopback else address) for address in addresses]
+
+    def _senders_to(self, standby: Instance) -> list[Row]:
+        """Return the rows of pg_stat_replication with a standby's application name."""
+        name = self.name_of(standby)
+        return [row for row in self.senders if row["application_name"] == name]
 
     def check_rewind_prerequisites(self) -> Found:
         """Yield a finding if pg_rewind would refuse the primary's data."""

@@ -144,7 +144,7 @@ class Layout:
 
     def dependency_variables(self, component: str) -> dict[str, str]:
         """Return a variable such as VAULT_SERVERS for each component that this one connects to."""
-        # `edge:5432`.
+        # Each item of `reaches` is COMPONENT:PORT, as in `edge:5432`.
         names = {address.partition(":")[0] for address in self.optional_server_values(component).get("reaches", ())}
         return {f"{name.upper()}_SERVERS": self.names_and_addresses(name) for name in names}
 

@@ -45,7 +45,11 @@ _DEFAULT_COST = "14"
 
 
 def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Json:
-    """Create the application and the users, store their account, and return the entry's keys for it."""
+    """Create the application and the users, store their account, and return the keys to add to the entry.
+
+    The account is all that our clients need to log in: the users, their password, the client id and a login token.
+    `knows_issuer` is true if the user has set the entry's `issuer`. Otherwise that is our guess, and we ask ZITADEL.
+    """
     server = wait_or_fail(lambda: _ready_server(api, part), STEP_TIMEOUT_S, "a pod of ZITADEL is ready", every=1.0)
     assert server
     issuer = part.written["issuer"]
@@ -54,25 +58,36 @@ def set_up(api: Api, part: Part, admin: Administrator, knows_issuer: bool) -> Js
         if not knows_issuer:
             issuer = _issuer_stated_by_server(client.http, issuer)
         client.http.headers.update(_headers_for(issuer))
-        token = admin.token or wait_or_fail(
-            lambda: _exchange_machine_key(admin.key, client.http, issuer),
-            STEP_TIMEOUT_S,
-            f"ZITADEL accepts the key in {admin.source}",
-            every=1.0,
-        )
-        earlier = stored_secrets.read(api, part.namespace, ACCOUNT_SECRET)
-        if earlier.get(zitadel_user_setup.TOKEN_ID_KEY):
-            _revoke(client.http, earlier)  # now, because `disallow` finds only the token that is in the Secret
-        setup = zitadel_user_setup.setup_for_user_chart(client.http, token, STEP_TIMEOUT_S)
+        admin_token = _administrator_token(admin, client.http, issuer)
+        _revoke_earlier_token(api, part.namespace, client.http)
+        setup = zitadel_user_setup.setup_for_user_chart(client.http, admin_token, STEP_TIMEOUT_S)
         user_names, password = _ensure_user_credentials(api, part.namespace)
         account = setup.run(user_names, password, zitadel_api.timestamp_in_days(TOKEN_DAYS))
-    if account[zitadel_user_setup.TOKEN_ID_KEY]:  # only a token with an id can be revoked later
+    can_be_revoked = bool(account[zitadel_user_setup.TOKEN_ID_KEY])
+    if can_be_revoked:  # `chaosblink disallow` does that, and needs a record of how to reach this ZITADEL
         account |= stored_secrets.issuer_record(part, issuer=issuer)
     if client.ca:
         account[CA_CERT_KEY] = client.ca
     stored_secrets.store(api, part.namespace, ACCOUNT_SECRET, account)
     cost = part.written.get(BCRYPT_COST) or bcrypt_cost([*_environment_lines(server), *pods.mounted_texts(api, server)])
     return {"secret": ACCOUNT_SECRET, "issuer": issuer, BCRYPT_COST: cost}
+
+
+def _administrator_token(admin: Administrator, http: httpx.Client, issuer: str) -> str:
+    """Return the administrator's own token, or else one in exchange for its machine key."""
+    return admin.token or wait_or_fail(
+        lambda: _exchange_machine_key(admin.key, http, issuer),
+        STEP_TIMEOUT_S,
+        f"ZITADEL accepts the key in {admin.source}",
+        every=1.0,
+    )
+
+
+def _revoke_earlier_token(api: Api, namespace: str, http: httpx.Client) -> None:
+    """Revoke the login token of an earlier set-up. Once we overwrite it in the Secret, nothing could find it again."""
+    earlier = stored_secrets.read(api, namespace, ACCOUNT_SECRET)
+    if earlier.get(zitadel_user_setup.TOKEN_ID_KEY):
+        _revoke(http, earlier)
 
 
 def _environment_lines(server: Member) -> list[str]:
@@ -86,7 +101,7 @@ def bcrypt_cost(settings: list[str]) -> str:
 
 
 def revoke(api: Api, part: Part, values: dict[str, str]) -> None:
-    """Revoke the token among the values of the Secret ACCOUNT. That needs no administrator."""
+    """Revoke the token among the values of ACCOUNT_SECRET. That needs no administrator."""
     if not (server := _ready_server(api, part)):
         raise PlatformError("no pod of ZITADEL is ready")
     issuer = part.written["issuer"]
