@@ -48,10 +48,7 @@ def checked_victims_and_configuration(
 ) -> tuple[list[str], dict[str, Any]]:
     """Return the selectors of our actions, and the configuration; PlatformError for an argument that cannot work."""
     entries = content.get("configuration", {})
-    # Some settings have no value until a round runs: those from a variable that the round sets, or from a probe.
-    deferred = {
-        name for name, entry in entries.items() if OUR_VARIABLE_PREFIX in str(entry) or "'provider':" in str(entry)
-    }
+    deferred = {name for name, entry in entries.items() if _is_deferred(entry)}
     configuration = load_configuration({name: entry for name, entry in entries.items() if name not in deferred})
     written = [each["arguments"]["victim"] for each in our_actions if "victim" in each.get("arguments", ())]
     resolved = substitute(written, configuration, None)
@@ -65,10 +62,22 @@ def checked_victims_and_configuration(
     return resolved, configuration
 
 
+def _is_deferred(entry: Any) -> bool:
+    """Return whether a setting has no value until a round (one execution of the experiment) runs."""
+    text = str(entry)  # also shows the keys and values of a nested entry
+    reads_variable_of_round = OUR_VARIABLE_PREFIX in text
+    comes_from_probe = "'provider':" in text
+    return reads_variable_of_round or comes_from_probe
+
+
 def with_corrected_title(
     content: dict[str, Any], our_actions: list[dict[str, Any]], configuration: dict[str, Any]
 ) -> dict[str, Any]:
-    """Correct an experiment's title and event if its setting `clients` makes a partition cut off the clients too."""
+    """Correct an experiment's wording if its setting `clients` makes a partition cut off the clients too.
+
+    Our titles assume that the clients still reach the victim. So does `event` among the `extensions`, which is a short
+    phrase for the fault.
+    """
     if "clients" not in configuration:
         return content
     partitions = [each.get("arguments", {}) for each in our_actions if each["func"] == "isolate"]

@@ -2,7 +2,8 @@
 
 A value replaces an entry in the experiment's `configuration`, and takes that entry's type. A file is YAML or JSON with
 the blocks `configuration` and `secrets`, or a .env file, whose lines join the variables of the user's shell. An
-`UnquotedScalar` keeps both the text as it was typed, and the boolean or number that it stands for.
+`UnquotedScalar` keeps both the text as it was typed, and the boolean or number that it stands for. `with_written_text`
+picks the former, and `with_yaml_meanings` the latter.
 """
 
 from __future__ import annotations
@@ -34,19 +35,29 @@ def with_variables(content: dict[str, Any], var_options: tuple[str, ...], var_fi
         blocks_of_file = read_var_file(file, configuration)
         configuration |= blocks_of_file["configuration"]
         for group, entries in blocks_of_file.get("secrets", {}).items():
-            # A mapping with a `type` is one reference, for example to Vault, and can only be replaced as a whole.
-            mergeable = all(isinstance(each, dict) and "type" not in each for each in (secrets.get(group), entries))
-            secrets[group] = {**secrets[group], **entries} if mergeable else entries
+            secrets[group] = _merged_secrets(secrets.get(group), entries)
     for pair in var_options:
-        name, equals, _ = pair.partition("=")
-        if equals and (SECRET_NAME.search(name) or EMBEDDED_SECRET.search(pair)):
-            raise FileError(f"--var {name}: the process list and the report would show a secret; use --var-file")
+        _refuse_secret_on_command_line(pair)
         configuration |= parse_var_option(pair, configuration)
     for name, value in configuration.items():
         if SECRET_NAME.search(name) and not isinstance(scalars.with_yaml_meanings(value), bool | dict):
             configuration[name] = scalars.with_written_text(value)  # the password 010 is no number
     blocks = {name: block for name, block in (("configuration", configuration), ("secrets", secrets)) if block}
-    return value_types.with_final_types(content | blocks)
+    return value_types.with_final_types(content | blocks)  # turns each `UnquotedScalar` into its text or its meaning
+
+
+def _merged_secrets(old: Any, new: Any) -> Any:
+    """Return a group of secrets with a file's entries added to it, or in its place."""
+    # A mapping with a `type` is one reference, for example to Vault, and can only be replaced as a whole.
+    mergeable = all(isinstance(each, dict) and "type" not in each for each in (old, new))
+    return {**old, **new} if mergeable else new
+
+
+def _refuse_secret_on_command_line(pair: str) -> None:
+    """Raise FileError if the name or the value in `--var NAME=VALUE` looks like a secret."""
+    name, equals, _ = pair.partition("=")
+    if equals and (SECRET_NAME.search(name) or EMBEDDED_SECRET.search(pair)):
+        raise FileError(f"--var {name}: the process list and the report would show a secret; use --var-file")
 
 
 def parse_var_option(pair: str, configuration: dict[str, Any]) -> dict[str, Any]:

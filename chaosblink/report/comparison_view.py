@@ -87,7 +87,10 @@ class ChangeRow:
 
 
 def change_rows(compared: Comparison) -> list[ChangeRow]:
-    """Return each figure that was tested or has changed, worst first. An experiment of only one run is one row."""
+    """Return a row for each figure that had a rank test or has changed, worst first.
+
+    If only one of the runs has an experiment, all its figures share one row. Only a newly broken promise keeps its own.
+    """
     in_one_run = compared.old.judged_experiments ^ compared.new.judged_experiments
     in_one_run.discard(_WHOLE_RUN)
     by_key: dict[str, ChangeRow] = {}
@@ -195,6 +198,8 @@ def explanatory_notes(compared: Comparison) -> list[str]:
     needed = []
     if any(_shown_word(change) == SUSPECT for change in shown):
         needed.append(_ABOUT_SUSPECTS)
+    # A request is *held* if it waits and then succeeds. A baseline from before release 0.8 did not count that as an
+    # outage, so the new run's outage was measured again in that way.
     if any(change.new and change.new.outage_rule == WITHOUT_HELD for change in shown):
         needed.append(_ABOUT_HELD)
     return needed

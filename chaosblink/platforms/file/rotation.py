@@ -96,19 +96,27 @@ def renew_certificates(service: Service) -> None:
     originals = {copy_file: _read_original(copy_file) for copy_file in renewable}
 
     latest_ca = originals.pop(service.ca_file, "")
-    if latest_ca not in text_by_copy.get(service.ca_file, ""):
+    trusted_cas = text_by_copy.get(service.ca_file, "")
+    if latest_ca and latest_ca not in trusted_cas:
         with suppress(ssl.SSLError):
             ssl.create_default_context(cadata=latest_ca.encode("ascii", "ignore").decode())  # raises if incomplete
             # The old CA stays trusted, as in an application that has loaded it.
-            _replace_copy(service.ca_file, f"{text_by_copy[service.ca_file]}\n{latest_ca}")
+            _replace_copy(service.ca_file, f"{trusted_cas}\n{latest_ca}")
+    _renew_key_pairs(text_by_copy, originals, service.ca_file)
 
+
+def _renew_key_pairs(text_by_copy: dict[str, str], originals: dict[str, str], ca_file: str) -> None:
+    """Put the changed certificates and keys into all copies but the CA's, once each key has its certificate.
+
+    Both mappings are by the path of a copy: one has the copy's own text, and the other its original's.
+    """
     new_by_old_text = {
         text_by_copy[copy_file]: text for copy_file, text in originals.items() if text != text_by_copy[copy_file]
     }
     if not new_by_old_text or not _keys_match_certificates(originals.values()):
         return
     # Replace the texts inside every copy, because a product may also keep a certificate and its key in one file.
-    for copy_file in text_by_copy.keys() - {service.ca_file}:
+    for copy_file in text_by_copy.keys() - {ca_file}:
         updated = text_by_copy[copy_file]
         for old, new in new_by_old_text.items():
             updated = updated.replace(old, new)

@@ -1,9 +1,9 @@
 """Finds the connections that must survive when a whole machine is cut off: our ssh login, and its network disks.
 
 Without these lifelines, the run could not undo the partition, or the machine would hang. Each becomes an `Opening`, an
-exception in the firewall rules, whose `near` port is on that machine and whose `far` port is at the other end. If ssh
-or a disk uses a tunnel or a relay, the connections that carry it are spared too. If they cannot be found, the partition
-is refused.
+exception in the firewall rules. Its `near` port is on that machine, and its `address` and `far` port are at the other
+end. The port 0 and an empty address match any. If ssh or a disk uses a tunnel or a relay, the connections that carry it
+are spared too. If they cannot be found, the partition is refused.
 
 Besides programs, the commands use functions from scripts/network.sh. `with_ancestors` adds the parents to some pids,
 `holders_of` prints the processes behind a tun device, and `block_devices` prints `TRANSPORT ADDRESS PORT` for each

@@ -40,7 +40,6 @@ def execute(
     `within` is in seconds.
     """
     namespace, pod, _ = place
-    # retries while throttled
     socket = api.retry_while_throttled(lambda: _open_exec(api, place, command, stdin=bool(stdin_bytes)))
     deadline = time.monotonic() + within
     connection_lost = f"the connection to {pod} broke off"

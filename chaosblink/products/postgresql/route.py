@@ -45,12 +45,14 @@ class PostgresqlRoute(Route):
     def options(self, address: str, port: int) -> dict[str, Any]:
         """Return the connection parameters for one server; OSError when the password cannot be read."""
         user, password = self.credentials()
-        return libpq.connection_parameters(
-            address, port, user, self.database, password
-        ) | self.parameters_from_platform_file(address, port)
+        basic = libpq.connection_parameters(address, port, user, self.database, password)
+        return basic | self.parameters_from_platform_file(address, port)
 
     def credentials(self) -> tuple[str, str]:
-        """Return the current user and password, read in the same order as in `current_account`."""
+        """Return the current user and password, which may both be rotated during a run.
+
+        The password is read first, as in `libpq.current_account`. `current_user` is empty unless a file renews it.
+        """
         password = read_secret_file(self.password_file)
         return rotation.current_user(self.password_file) or self.user, password
 

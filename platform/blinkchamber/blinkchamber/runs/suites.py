@@ -96,12 +96,10 @@ def try_own(session: object) -> int:
 
 
 def _failover_files(session: Any) -> list[Path]:
-    """Return our tests of the run's experiments, unless the servers are not BlinkChamber."""
-    if os.environ.get(PLATFORM_FILE_VARIABLE) or os.environ.get(TARGET_VARIABLE, "local") not in (
-        "local",
-        "kind",
-        "kubernetes",
-    ):
+    """Return our tests of the experiments that the run has judged. They fit only BlinkChamber, our own platform."""
+    tests_users_servers = bool(os.environ.get(PLATFORM_FILE_VARIABLE))
+    is_our_target = os.environ.get(TARGET_VARIABLE, "local") in ("local", "kind", "kubernetes")
+    if tests_users_servers or not is_our_target:
         return []
     return [
         ROOT / file
