@@ -3,6 +3,10 @@
 The round starts two child processes: its own writers, and the Chaos Toolkit, which injects the fault and undoes it. The
 background clients are already running. Between the steps, the watchdog checks that none of our processes has died, and
 that our disk is not full. After such damage we still save what we can, because it may prove a lost write.
+
+A round of `chaosblink watch` has the user's own command as its fault. That command may move a store to other servers,
+or change our password. Such a store is *unseen*, and nothing waits for it. Every step adds what it has learnt to
+`context.facts`, which becomes round.json.
 """
 
 from __future__ import annotations
@@ -55,7 +59,7 @@ class RoundAttempt:
         """Where each server's log ended when the round began."""
         self._rules_before: Reading | None = None
         """The results of the conformance rules before the fault."""
-        self._fault_released_ns = 0
+        self._fault_requested_ns = 0
         self._stores_were_read = False
 
     def run(self, weakened: bool) -> None:
@@ -72,8 +76,8 @@ class RoundAttempt:
         try:
             self._take_steps(weakened)
         except Exception as error:  # a full disk causes errors of any type
-            fault_was_released = context.go_file.exists()
-            if not fault_was_released or not (damage := context.watchdog.damage(error)):
+            fault_was_requested = context.go_file.exists()
+            if not fault_was_requested or not (damage := context.watchdog.damage(error)):
                 raise
             self._salvage(damage)
             raise RecordingDamaged(damage["why"]) from None
@@ -81,7 +85,7 @@ class RoundAttempt:
     def _take_steps(self, weakened: bool) -> None:
         context = self._context
         target = context.target
-        paths = [each.path for each in context.clients.timed]
+        paths = [each.path for each in context.clients.timed]  # the writers that measure outages, such as `vault/fresh`
         plugin_recording = self._plugin_recorders.watching(context.experiment.component, context.folder)
         with plugin_recording, self._start_writers() as writers:
             # The writers, the rules and the toolkit take turns, or they would slow a platform that shares our cores.
@@ -120,7 +124,7 @@ class RoundAttempt:
         return context.watchdog.add(toolkit, writes_to=[JOURNAL, TIMELINE])
 
     def _inject_and_undo(self, toolkit: ChildProcess) -> FaultTimes:
-        """Release the fault, and tell the toolkit when to undo it. A toolkit that takes too long is stopped."""
+        """Let the toolkit inject the fault, and tell it when to undo it. A toolkit that takes too long is stopped."""
         context = self._context
         within = max(EXPERIMENT_WITHIN_S, 2.0 * context.experiment.round_s)
         timeline = Tail(context.folder / TIMELINE)
@@ -129,13 +133,15 @@ class RoundAttempt:
             for event in timeline.new_lines():
                 if event["data"].get(TO_USER):
                     context.progress(event["data"]["text"])
+            # `poll` allows the undo once all clients are served, or gives up and returns those that are not.
             unserved = self._fault_hold.poll(before_giving_up=partial(context.record_server_states, under_fault=True))
-            # Damage is only noted here, and raised later: to end the fault early would change its effect.
-            if not context.watchdog.damage() and unserved:
+            # The watchdog must look often. We raise later, because ending the fault early would change its effect.
+            damage = context.watchdog.damage()
+            if unserved and not damage:
                 context.progress(f"  undoing the fault, although service is not normal: {join_names(unserved)}")
             return toolkit.ended
 
-        self._fault_released_ns = time.monotonic_ns()
+        self._fault_requested_ns = time.monotonic_ns()
         context.go_file.touch()
         try:
             until(poll_until_toolkit_ends, within, "the experiment is over", every=0.2)
@@ -186,7 +192,7 @@ class RoundAttempt:
         """Undo the fault and read the stores in spite of the damage, so that it hides no lost write."""
         context = self._context
         context.progress(f"{context.planned.experiment}: in round {context.planned.round}, {damage['why']}")
-        context.background.keep_damaged_round(context.folder, self._fault_released_ns)
+        context.background.keep_damaged_round(context.folder, self._fault_requested_ns)
         context.facts["own_trouble"] = damage
         wait_for_disk_space(context.run)
         remove_torn_lines(context.folder)
@@ -209,6 +215,7 @@ def _fault_hold_for(context: RoundContext) -> FaultHold:
     experiment = context.experiment
     slowest_ms = max((path["interval_ms"] for path in context.facts["paths"].values()), default=0)
     promised_s = longest_bound_s(context.run, experiment.name, context.target.kind)
+    # Without a promise, the experiment's own limit applies, or else the default of a platform file.
     bound_s = promised_s or experiment.back_within_s or Settings().back_within
     patience_s = experiment.patience_s if isinstance(experiment, SinglePointExperiment) else None
     return FaultHold(context.folder, context.background.monitor, bound_s, slowest_ms, patience_s)

@@ -102,7 +102,7 @@ class ChildProcess:
         return max(0, counts.get("due", 0) - sum(counts.get(outcome, 0) for outcome in ("ok", "fail", "unknown")))
 
     def check(self) -> None:
-        """Raise PlatformError if the process has ended unexpectedly."""
+        """Raise PlatformError if the process has ended, for whatever reason."""
         if self.ended:
             raise PlatformError(f"{self.name} {self.last_words}")
 

@@ -30,20 +30,26 @@ def looks_harmless(text: str) -> bool:
 
 def without_suspicious_quotes(message: str, content: Any) -> str:
     """Remove from a complaint about a file what it quotes of that file, unless that looks harmless."""
-    quotable = {word for text in _quotable_texts(content) for word in (text, *re.split(r"[\s,]+", text))}
-    suspicious = [word for word in quotable if len(word) >= MIN_SECRET_LENGTH and not looks_harmless(word)]
+    candidates = {word for text in _possible_secrets(content) for word in (text, *re.split(r"[\s,]+", text))}
+    suspicious = [word for word in candidates if len(word) >= MIN_SECRET_LENGTH and not looks_harmless(word)]
     for word in sorted(suspicious, key=len, reverse=True):
-        for form in (word, repr(word)[1:-1], word.lower()):
+        for form in (word, repr(word)[1:-1], word.lower()):  # a message may quote it escaped, or in lower case
             message = message.replace(form, REDACTION_MARK)
     return message
 
 
-def _quotable_texts(content: Any) -> Iterator[str]:
-    """Yield every value that is no source of a secret, and every key that is no usual name."""
+def _possible_secrets(content: Any) -> Iterator[str]:
+    """Yield the keys and values of a parsed file, at any depth.
+
+    Usual keys are left out. So are references such as `env:PGPASSWORD`, which only say where a secret is.
+    """
     if isinstance(content, dict):
-        yield from (key for key in map(str, content) if not _USUAL_KEY.fullmatch(key))
-    if isinstance(content, dict | list):
-        for inner in content.values() if isinstance(content, dict) else content:
-            yield from _quotable_texts(inner)
+        for key, value in content.items():
+            if not _USUAL_KEY.fullmatch(str(key)):
+                yield str(key)
+            yield from _possible_secrets(value)
+    elif isinstance(content, list):
+        for item in content:
+            yield from _possible_secrets(item)
     elif not SECRET_SOURCE.match(str(content)):
         yield str(content)
