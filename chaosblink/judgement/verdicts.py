@@ -39,6 +39,7 @@ from chaosblink.recording.verdicts import (
     NOT_RUN,
     NOT_TIMED,
     OWN_TESTS_LABEL,
+    PASS,
     UNKNOWN,
     Measured,
     PromiseTerms,
@@ -164,12 +165,15 @@ def _merge_with_own(
 ) -> tuple[list[Verdict], list[Verdict]]:
     """Join the verdicts by the promises that the user asked for with those by the run's own promises.
 
-    Return the verdicts that count, and those that are overruled. Lost data cannot be overruled.
+    Return the verdicts that count, and those that are overruled. Lost data cannot be overruled, so a promise about
+    data counts whether it was broken or kept.
     """
     data_promise_ids = {promise.id for promise in own if data_damage.finds_data_damage(promise.checker)}
     counting = {_key(each): each for each in by_asked}
     overruled = []
     for verdict in by_own:
+        if verdict.verdict == PASS and verdict.promise in data_promise_ids:
+            counting.setdefault(_key(verdict), verdict)
         if verdict.verdict not in NOT_KEPT:
             continue
         asked = counting.get(_key(verdict))
