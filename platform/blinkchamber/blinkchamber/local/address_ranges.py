@@ -62,7 +62,7 @@ def _foreign_networks(routes: list[dict[str, Any]]) -> list[IPv4Network]:
         if route.get("type") not in DEAD_END_ROUTES and not route.get("dev", "").startswith(network.INTERFACE_PREFIX)
     ]
     networks = [IPv4Network(route["dst"], strict=False) for route in real if route["dst"] != "default"]
-    return [network for network in networks if network.prefixlen >= SHORTEST_PREFIX]
+    return [each for each in networks if each.prefixlen >= SHORTEST_PREFIX]
 
 
 def claim_prefix(prefix: str) -> bool:
