@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.chart.chart_names import options_select_kind
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.runs import suites
 from chaosblink.experiments import experiment, experiment_file, plan
@@ -270,12 +271,8 @@ def test_an_interrupted_planned_round_is_unknown(session: run.Session, rounds: R
 )
 def test_all_leaves_out_what_is_too_heavy_for_kind(session, tmp_path, monkeypatch, where, cores, options, left_out):
     monkeypatch.setattr("chaosblink.system.limits.physical_cores", lambda: cores)
-    monkeypatch.setattr(
-        session._target,
-        "too_small",
-        partial(ReleaseTarget.too_small, SimpleNamespace(options=where)),
-        raising=False,
-    )
+    cluster = SimpleNamespace(_is_kind_cluster=options_select_kind(where))
+    monkeypatch.setattr(session._target, "too_small", partial(ReleaseTarget.too_small, cluster), raising=False)
     heavy = replace(CHOSEN[0], kind_cores=3)
     made = run.Session(session._target, [heavy], Options(seed=5, **options), print, tmp_path / "heavy")
     assert made._not_run == ({heavy.name: "needs 3 cores on kind"} if left_out else {})

@@ -263,7 +263,7 @@ def test_loss_before_a_power_cut_is_measured_backwards() -> None:
 def test_writes_until_the_last_victim_dies_count_as_before_the_fault() -> None:
     recorded = redis_round([500])
     assert bounded(recorded, "before", 1000).verdict == "fail"
-    recorded.operations = [replace(operation, server="redis-master-1") for operation in recorded.operations]
+    recorded = replace(recorded, operations=[replace(op, server="redis-master-1") for op in recorded.operations])
     [bite] = recorded.fault_events("bitten")
     bite.data["proof"] = {"victims": [{"instance": "redis-master-1", "gone_at": T0 + 600 * MS}]}
     finding = bounded(recorded, "before", 1000)

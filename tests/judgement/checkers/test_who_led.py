@@ -179,8 +179,8 @@ def test_servers_that_all_work_at_once_and_masters_of_other_sets_are_not_two_lea
 def test_a_refusal_shows_that_clients_tried_the_new_leader_while_the_old_one_still_accepted_writes() -> None:
     recorded = held({10: "standby"}, *writes(OLD, 0, 7), served_s=10)
     assert single_leader.check(recorded, 0).verdict == "unknown"
-    recorded.operations += [replace(op, outcome="fail") for op in writes(NEW, 8, 10)]
-    assert single_leader.check(recorded, 0).verdict == "pass"
+    refused = [replace(op, outcome="fail") for op in writes(NEW, 8, 10)]
+    assert single_leader.check(replace(recorded, operations=recorded.operations + refused), 0).verdict == "pass"
 
 
 def test_a_stock_clients_write_is_a_plain_one_where_other_writes_wait_for_a_replica() -> None:
