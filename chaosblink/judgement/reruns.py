@@ -25,7 +25,8 @@ def experiments_to_repeat(
 ) -> tuple[str, ...]:
     """Return the experiments of a judged run that broke a promise and must run again.
 
-    A promise counts here if it failed or could not be judged. If it compares two experiments, both run again.
+    A promise counts here if it failed, or could not be judged or timed. If it compares two experiments, both run
+    again.
 
     These failures are ignored: the user's own tests, each `experiment/promise` in `known`, and with `slow_machine` the
     promises that failed only on time.
@@ -42,7 +43,8 @@ def experiments_to_repeat(
     has_late_time = any(_measures_time(checkers.get(each.promise)) for each in missed)
     if has_late_time and (compared or is_strict(run)):
         return ()
-    failures = [each for each in verdicts if each.verdict in (FAIL, UNKNOWN) and each.component != OWN_TESTS_LABEL]
+    not_kept = (FAIL, UNKNOWN) if slow_machine else (FAIL, UNKNOWN, NOT_TIMED)
+    failures = [each for each in verdicts if each.verdict in not_kept and each.component != OWN_TESTS_LABEL]
     if slow_machine:
         failures = [
             each

@@ -69,7 +69,7 @@ def run_experiments(
         return load_search.find_highest_load(target, chosen, options, progress, partial(_run_once, target, chosen))
     folder = run_folder.reserve_folder(target.kind)
     code = _run_once(target, chosen, options, folder, earlier, afterwards)
-    if not options.confirm or code != EXIT_BROKEN:
+    if not options.confirm or not decide(folder).may_pass_again:
         return code
     if decide(folder).grounds.known.above_ceiling:  # a failure of `--known` was worse than that list accepts
         return code

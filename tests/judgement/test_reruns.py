@@ -64,6 +64,12 @@ def test_on_a_slow_machine_late_times_cause_no_rerun(tmp_path: Path) -> None:
     assert experiments_to_repeat(run, slow_machine=True) == ()
 
 
+def test_an_untimed_promise_gets_a_second_run_like_a_late_one(tmp_path: Path) -> None:
+    run = _judged(tmp_path, (*LATE[:2], "not timed"))
+    assert experiments_to_repeat(run) == ("redis-master-kill",)
+    assert experiments_to_repeat(run, slow_machine=True) == ()
+
+
 def test_a_known_loss_neither_causes_nor_prevents_a_rerun(tmp_path: Path) -> None:
     run = _judged(tmp_path, LATE, ("vault-leader-kill", "nothing-acknowledged-is-lost", "fail"))
     assert experiments_to_repeat(run, known=["vault-leader-kill/nothing-acknowledged-is-lost"]) == (

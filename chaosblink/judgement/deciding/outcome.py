@@ -109,6 +109,13 @@ class Outcome:
         """The verdicts on promises and tests that fail the run."""
         return self._verdicts_with(*FAILING)
 
+    @property
+    def may_pass_again(self) -> bool:
+        """Whether a second run could help: a promise was broken, or untimed on a machine that can carry the run."""
+        if self.code == outcome_rules.EXIT_NOT_POSSIBLE:
+            return not self.decision.too_slow
+        return self.code == outcome_rules.EXIT_BROKEN
+
     @cached_property
     def failing(self) -> list[str]:
         """The keys of `failing_promises`, and of the failures of the run itself."""

@@ -12,7 +12,6 @@ from chaosblink.history import MACHINE_EVENT, Event
 from chaosblink.judgement import promises, reruns, run_promises
 from chaosblink.judgement.checkers.machine import REFERENCE_US
 from chaosblink.judgement.deciding.outcome import decide, not_confirmed
-from chaosblink.judgement.deciding.outcome_rules import EXIT_BROKEN
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.publish.snapshots import snapshot_of
@@ -80,7 +79,7 @@ def exit_codes(folder, sound, looser, quick):
                 baseline.fail_if_worse(folder, figures)
             first = decide(folder)
             yield (known, mode, compared, bool(asked), "once"), first.code
-            if first.code == EXIT_BROKEN:
+            if first.may_pass_again:
                 with circumstances.editing(folder) as stored:
                     stored.passed_again = not_confirmed(
                         first, second, reruns.experiments_to_repeat(folder, known=first.let_pass, compared=compared)
