@@ -32,6 +32,8 @@ from chaosblink.system import plugins
 HelmValues = dict[str, Any]
 REPLICAS_PATTERN = r"(?<![\w-])(replicas|replicaCount|instances):"
 """The setting for the number of pods."""
+LONGEST_FAILOVER_WAIT_S = 120
+"""How long a failover manager may wait for a dead leader: twice the default of Bitnami's Sentinels."""
 
 
 class Violation(NamedTuple):

@@ -12,12 +12,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import Any
 
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts.leaders import check_clients_follow_leader
-from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, text_at, texts_at
-from chaosblink.conformance.charts.release import CUSTOM_RESOURCE_KEY, Container
+from chaosblink.conformance.charts.objects import int_at, mapping_at, text_at
+from chaosblink.conformance.charts.release import Container
 from chaosblink.conformance.charts.rules import (
     HOLDS,
     REPLICAS_PATTERN,
@@ -30,6 +29,7 @@ from chaosblink.conformance.charts.rules import (
     pod_count,
     workload_names,
 )
+from chaosblink.products.postgresql import chart_cnpg
 from chaosblink.products.postgresql.chart_repairs import commits_alone_if_needed, is_bitnami_repmgr, repairs_for
 from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER
 
@@ -41,33 +41,10 @@ _STANDBY_NAMES = re.compile(r"""synchronous_standby_names["']? *(?:=|:|TO) *["']
 _POOLER = re.compile("pgpool(-?(ii|2))?|pgbouncer|pgcat|odyssey")
 
 
-def _objects_of_operator(resource: Object) -> list[dict[str, Any]]:
-    """Return simplified manifests of the pods and Services that CloudNativePG creates for a Cluster or a Pooler."""
-    is_cnpg = text_at(resource.data, "apiVersion").startswith("postgresql.cnpg.io/")
-    if not is_cnpg or resource.kind not in ("Cluster", "Pooler"):
-        return []
-    metadata = mapping_at(resource.data, "metadata")
-    labels = {"cnpg.io/cluster": resource.name, "cnpg.io/podRole": "instance"}
-
-    def service(suffix: str, selector: dict[str, str]) -> dict[str, Any]:
-        spec = {"selector": selector, "ports": [{"port": 5432}]}
-        return {"kind": "Service", "metadata": metadata | {"name": resource.name + suffix}, "spec": spec}
-
-    if resource.kind == "Pooler":
-        return [service("", {})]
-    container = {"name": "postgres", "image": "postgres", "ports": [{"containerPort": 5432, "name": "postgresql"}]}
-    all_labels = texts_at(metadata, "labels") | texts_at(resource.spec, "inheritedMetadata", "labels") | labels
-    template = {"metadata": {"labels": all_labels}, "spec": {"containers": [container]}}
-    spec = {"replicas": int_at(resource.spec, "instances", default=1), "template": template}
-    pods = {"kind": "StatefulSet", "metadata": metadata, "spec": spec, CUSTOM_RESOURCE_KEY: resource.data}
-    primary = labels | {"cnpg.io/instanceRole": "primary"}
-    return [pods, service("-rw", primary), service("-ro", labels), service("-r", labels)]
-
-
 CHART_SUPPORT = ChartSupport(
     address_patterns={"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
     repairs=repairs_for,
-    objects_of_operator=_objects_of_operator,
+    objects_of_operator=chart_cnpg.objects_of_operator,
     images=("postgres(ql)?", "postgis", "pgvector", "timescaledb(-ha)?"),
 )
 
@@ -118,23 +95,7 @@ def candidate(release: ChartRelease) -> ChartFindings:
             yield Violation(f"{server} has one server", values=release.repair_values(workload, "three"))
             continue
         yield HOLDS
-        spec = mapping_at(workload.custom_resource, "spec")
-        is_spread = mapping_at(spec, "affinity", "additionalPodAntiAffinity") or spec.get("topologySpreadConstraints")
-        if text_at(spec, "affinity", "enablePodAntiAffinity") == "false" and not is_spread:
-            why = f"nothing keeps the pods of {server} apart"
-            yield Violation(
-                why,
-                "set `enablePodAntiAffinity: true`",
-                release.repair_values(workload, "apart"),
-                settings=("enablePodAntiAffinity",),
-            )
-        if text_at(spec, "enablePDB") == "false" and not release.selecting(workload, "PodDisruptionBudget"):
-            yield Violation(
-                f"{server} has no disruption budget",
-                "set `enablePDB: true`",
-                release.repair_values(workload, "budget"),
-                settings=("enablePDB",),
-            )
+        yield from chart_cnpg.check_protection(release, workload)
 
 
 @chart_rule(
@@ -147,6 +108,7 @@ def candidate(release: ChartRelease) -> ChartFindings:
 )
 def manager(release: ChartRelease) -> ChartFindings:
     for server, servers in _clusters(release):
+        yield from chart_cnpg.check_operator_acts(server.workload)
         everything = "\n".join(container.searchable_text for container in server.workload.containers)
         if re.search(r"(?im)^(REPMGR_)?failover\s*=\s*'?manual", everything):
             yield Violation(

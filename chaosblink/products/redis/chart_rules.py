@@ -19,6 +19,7 @@ from chaosblink.conformance.charts.leaders import check_clients_follow_leader, e
 from chaosblink.conformance.charts.release import Container
 from chaosblink.conformance.charts.rules import (
     HOLDS,
+    LONGEST_FAILOVER_WAIT_S,
     REPLICAS_PATTERN,
     ChartFindings,
     ChartRelease,
@@ -29,7 +30,9 @@ from chaosblink.conformance.charts.rules import (
     pod_count,
     workload_names,
 )
+from chaosblink.products.redis.chart_proxy import check_proxy_logins
 from chaosblink.products.redis.chart_repairs import repairs_for
+from chaosblink.products.redis.chart_settings import bitnami_password, is_redis_cluster, setting, starts_as_replica
 from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER
 
 KILL_EXPERIMENT, ISOLATE_EXPERIMENT = "redis-master-kill", "redis-master-isolate"
@@ -40,8 +43,6 @@ _RENAMED_FAILOVER_COMMAND = re.compile(
     r"""(?im)(?:^[ \t]*|--)rename-command +["']?(SLAVEOF|CONFIG|CLIENT|MULTI|EXEC)\b"""
 )
 """The commands of the transaction with which Sentinel promotes a replica. It fails if one of them is unknown."""
-_LONGEST_WAIT_MS = 120_000
-"""The longest `down-after-milliseconds` that passes: twice the default of Bitnami's charts."""
 CHART_SUPPORT = ChartSupport(
     address_patterns={"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"},
     repairs=repairs_for,
@@ -50,25 +51,11 @@ CHART_SUPPORT = ChartSupport(
 )
 
 
-def _setting(server: Container, name: str) -> str | None:
-    """Return a setting's last value in the files, or in the options, which win."""
-    files = [
-        content for path, content in server.file_texts.items() if path.endswith(".conf") and "sentinel" not in path
-    ]
-    found = re.findall(rf"(?im)^[ \t]*{name}[ \t]+(.*)$", "\n".join(files))
-    found += re.findall(rf"""--{name}["']? +["']?([^\s"']*)""", server.searchable_text)
-    return found[-1].strip("\"' ") if found else None
-
-
 def _undecided_if_hidden(server: Container) -> Undecided | None:
     """Return `Undecided` if a server's settings come from a file or a script that the manifests lack, or else HOLDS."""
     names_a_file = re.search(r"\.(conf|sh)\b", " ".join(server.command_line)) and not server.file_texts
     source = server.unseen_settings or ("its image" if names_a_file else "")
     return Undecided(f"{server} gets its settings from {source}") if source else None
-
-
-def _is_cluster(server: Container) -> bool:
-    return _setting(server, "cluster-enabled") == "yes" or bool(server.variable("(REDIS|VALKEY)_NODES"))
 
 
 def _check_reachable(server: Container) -> Violation | Undecided | None:
@@ -110,13 +97,13 @@ def candidate(release: ChartRelease) -> ChartFindings:
         values = next(
             filter(None, (release.repair_values(container.workload, "sentinels") for container in servers)), None
         )
-        if _is_cluster(servers[0]):
+        if is_redis_cluster(servers[0]):
             yield Undecided(f"{servers[0]} is a Redis Cluster, which BlinkChaos does not judge")
         elif pod_count(servers) == 1:
             yield Violation(f"{workload_names(servers)} has one server", values=values)
         elif pod_count(servers) and not electors_of(release, servers, "sentinel"):
             yield Violation(f"no Sentinel watches {workload_names(servers)}", values=values)
-        elif all(_setting(container, "(?:replica|slave)-priority") == "0" for container in servers):
+        elif all(setting(container, "(?:replica|slave)-priority") == "0" for container in servers):
             yield Violation(
                 f"every server of {workload_names(servers)} has `replica-priority 0`",
                 "raise the priority",
@@ -162,7 +149,7 @@ def _quorum(sentinel: Container) -> int:
 def quorum(release: ChartRelease) -> ChartFindings:
     for servers, sentinels in _clusters_with_sentinels(release):
         waits = re.findall(r"(?i)down.after.milliseconds(?:=| \S+ )(\d{1,12})\b", sentinels[0].searchable_text)
-        if waits and (wait_ms := min(map(int, waits))) > _LONGEST_WAIT_MS:
+        if waits and (wait_ms := min(map(int, waits))) > LONGEST_FAILOVER_WAIT_S * 1000:
             why = f"the Sentinels of {sentinels[0]} wait {wait_ms // 1000} s for a dead master"
             yield Violation(
                 why,
@@ -183,14 +170,6 @@ def quorum(release: ChartRelease) -> ChartFindings:
         yield Violation(f"{why}, but the master's {lost} can take one with it", values=values)
 
 
-def _password(container: Container, infix: str = "") -> Value | None:
-    """Return the password that Bitnami's scripts use. A file wins over a variable."""
-    if file := container.variable(f"(REDIS|VALKEY){infix}_PASSWORD_FILE"):
-        return container.files.get(file, Value(None, f"the file {file}"))
-    pattern = f"(REDIS|VALKEY){infix}_PASSWORD"
-    return next((value for name, value in container.variables.items() if re.fullmatch(pattern, name)), None)
-
-
 @chart_rule(
     "redis-masterauth",
     WILL_IT_FAIL_OVER,
@@ -206,18 +185,20 @@ def masterauth(release: ChartRelease) -> ChartFindings:
         for server in servers:
             yield _undecided_if_hidden(server)
             yield from _check_password_settings(server, sentinels)
-            others = {"its `masterauth`": _password(server, "_(MASTER|PRIMARY)")}
+            others = {"its `masterauth`": bitnami_password(server, "_(MASTER|PRIMARY)")}
             if sentinels:
-                others["its Sentinel"] = _password(sentinels[0], "_(MASTER|PRIMARY)") or _password(sentinels[0])
-            yield from _compare_passwords(server, _password(server), others)
+                others["its Sentinel"] = bitnami_password(sentinels[0], "_(MASTER|PRIMARY)") or bitnami_password(
+                    sentinels[0]
+                )
+            yield from _compare_passwords(server, bitnami_password(server), others)
 
 
 def _check_password_settings(server: Container, sentinels: list[Container]) -> ChartFindings:
     """Compare a server's `requirepass` with the passwords that replicas and Sentinels send."""
-    required = _setting(server, "requirepass")
+    required = setting(server, "requirepass")
     if not required:
         return
-    sent = _setting(server, "(?:master|primary)auth")
+    sent = setting(server, "(?:master|primary)auth")
     replicates = bool(sentinels) or re.search("(replica|slave)of", server.searchable_text)
     may_send = _undecided_if_hidden(server) or re.search("(?i)(master|primary)_?(auth|pass)", server.searchable_text)
     if replicates and not may_send:
@@ -227,7 +208,7 @@ def _check_password_settings(server: Container, sentinels: list[Container]) -> C
             settings=("requirepass",),
         )
     are_literals = "$" not in f"{required}{sent}"  # two variables may have the same value
-    if sent and sent != required and not _setting(server, "masteruser") and are_literals:
+    if sent and sent != required and not setting(server, "masteruser") and are_literals:
         yield Violation(f"`requirepass` and `masterauth` of {server} differ")
     for sentinel in sentinels:
         if "sentinel monitor" in sentinel.searchable_text and "auth-pass" not in sentinel.searchable_text:
@@ -261,7 +242,7 @@ def _compare_passwords(server: Container, own: Value | None, others: dict[str, V
 )
 def lone_master(release: ChartRelease) -> ChartFindings:
     for server in (container for servers, _ in _clusters_with_sentinels(release) for container in servers):
-        if _setting(server, _NEEDS_A_REPLICA) in (None, "0"):
+        if setting(server, _NEEDS_A_REPLICA) in (None, "0"):
             values = release.repair_values(server.workload, "replica")
             yield _undecided_if_hidden(server) or Violation(f"{server} has no `min-replicas-to-write`", values=values)
         else:
@@ -279,12 +260,21 @@ def lone_master(release: ChartRelease) -> ChartFindings:
 )
 def spare_replica(release: ChartRelease) -> ChartFindings:
     for servers, _ in _clusters_with_sentinels(release):
-        needed = _setting(servers[0], _NEEDS_A_REPLICA) or ""
+        needed = setting(servers[0], _NEEDS_A_REPLICA) or ""
         if re.fullmatch("[1-9][0-9]?", needed):
             why = f"a master of {workload_names(servers)} needs {needed} of its {pod_count(servers) - 1} replicas"
             values = release.repair_values(servers[0].workload, "replica")
             replicas_after_failover = pod_count(servers) - 2
             yield HOLDS if int(needed) <= replicas_after_failover else Violation(why, values=values)
+
+
+def _possible_masters(release: ChartRelease) -> Iterator[Container]:
+    """Yield the servers that replicas may copy: all that Sentinels watch, and otherwise the fixed master."""
+    for servers in release.clusters_of_kind("redis"):
+        if pod_count(servers) < 2 or is_redis_cluster(servers[0]):
+            continue
+        fixed_masters = [server for server in servers if not starts_as_replica(server)]
+        yield from servers if electors_of(release, servers, "sentinel") or not fixed_masters else fixed_masters
 
 
 @chart_rule(
@@ -296,12 +286,11 @@ def spare_replica(release: ChartRelease) -> ChartFindings:
     experiment="redis-master-restart",
 )
 def persistence(release: ChartRelease) -> ChartFindings:
-    for server in (container for servers, _ in _clusters_with_sentinels(release) for container in servers):
-        is_on_volume_claim = server.has_persistent_volume()
-        if not is_on_volume_claim:
+    for server in _possible_masters(release):
+        if not server.has_persistent_volume():
             values = release.repair_values(server.workload, "volume")
             yield Violation(f"the data of {server} is on no volume claim", values=values)
-        elif _setting(server, "appendonly") != "yes" and _setting(server, "save") == "":
+        elif setting(server, "appendonly") != "yes" and setting(server, "save") == "":
             yield Violation(f"{server} has neither `appendonly` nor `save`", settings=("appendonly",))
         else:
             yield _undecided_if_hidden(server)
@@ -311,13 +300,14 @@ def persistence(release: ChartRelease) -> ChartFindings:
     "redis-service",
     WILL_IT_FAIL_OVER,
     "The clients' address follows Redis's master",
-    effect="writes reach a replica, which refuses them",
+    effect="writes do not reach the master",
     fix="make the client ask the Sentinels, or connect through a proxy that follows the master",
     experiment=KILL_EXPERIMENT,
 )
 def service(release: ChartRelease) -> ChartFindings:
-    if any(map(_is_cluster, release.servers_of_kind("redis"))):
+    if any(map(is_redis_cluster, release.servers_of_kind("redis"))):
         return
+    yield from check_proxy_logins(release)
     # These clients use a Service that also leads to replicas.
     for workload, violation in check_clients_follow_leader(release, "redis"):
         asks_sentinels = any(

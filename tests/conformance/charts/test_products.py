@@ -1,5 +1,6 @@
 """Mistakes in one product's own settings, and sound settings that look like them."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -38,6 +39,22 @@ def pooler(replicas: int, *images: str) -> Changes:
     return added(f"{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: front}}, spec: {spec}}}")
 
 
+def annotated_cnpg(annotation: str) -> Changes:
+    return added(CNPG.replace("other", f"other, annotations: {{cnpg.io/{annotation}}}") % WAITS)
+
+
+def auto_join(options: str) -> Changes:
+    joins = SOUND[SOUND.index("retry_join") : SOUND.index("\n    }\n    seal")]
+    return {joins: f'retry_join {{ auto_join = "provider=k8s {options}" }}'}
+
+
+def haproxy(server: str, first_line: str = "") -> Changes:
+    config = f"backend a\n{first_line}\n tcp-check send PING\n tcp-check expect string +PONG\n server a {server} check"
+    pod = {"containers": [{"name": "a", "image": "haproxy:3", "env": [{"name": "CONFIG", "value": f"\n{config}"}]}]}
+    front = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "front"}}
+    return added(json.dumps(front | {"spec": {"template": {"spec": pod}}}))
+
+
 UNSEALER = pooler(1, "bank-vaults") | {SEAL: f"# {SEAL}"}
 MISTAKES: list[tuple[str, str, Changes]] = [
     ("vault-config", "only on the loopback", {"[::]:8200": "127.0.0.1:8200"}),
@@ -51,6 +68,16 @@ MISTAKES: list[tuple[str, str, Changes]] = [
     ("vault-join", "uses https on port 8201", {"internal:8200": "internal.default.svc:8201"}),
     ("vault-join", "same `cluster_addr`", {SEAL: f'cluster_addr = "https://vault-internal:8201" {SEAL}'}),
     ("vault-join", "no name until it is ready", beside(VAULT, OWN_NAME, f"readinessProbe: {STATUS}")),
+    ("vault-join", "there is no vault-0.vault-peers", {".vault-internal:8200": ".vault-peers:8200"}),
+    ("vault-join", "there is no vault-0.vault-active", {"-internal:8200": "-active.default.svc:8200"}),
+    ("vault-join", "inside its `storage`", {'/raft"\n': '/raft" }\n', "    }\n    seal": "    seal"}),
+    ("vault-join", "selects none of its pods", auto_join(r"label_selector=\"app=valut,tier=store\"")),
+    ("postgresql-manager", "hibernates", annotated_cnpg("hibernation: 'on'")),
+    ("postgresql-manager", "fenced instances", annotated_cnpg("""fencedInstances: '["*"]'""")),
+    ("postgresql-manager", "ignored by its operator", annotated_cnpg("reconciliationLoop: disabled")),
+    ("postgresql-manager", "waits 600 s", added(CNPG % f"{WAITS}, failoverDelay: 600")),
+    ("redis-service", "checks the servers", haproxy("cache:6379")),
+    ("redis-service", "the Sentinels", haproxy("watchers:26379") | {SENTINEL: f"requirepass a\n    {SENTINEL}"}),
     ("vault-auto-unseal", "no `seal` in use", {SEAL: f'{SEAL} disabled = "true"'}),
     (
         "vault-injection",
@@ -82,6 +109,12 @@ MISTAKES: list[tuple[str, str, Changes]] = [
     ),
 ]
 HARMLESS: list[Changes] = [
+    {".vault-internal:8200": ".example.org:8200"},
+    auto_join(r"namespace=default label_selector=\"app=vault, tier in (store)\""),
+    annotated_cnpg("hibernation: 'off', cnpg.io/fencedInstances: '[]'"),
+    added(CNPG % f"{WAITS}, failoverDelay: 10"),
+    haproxy("cache:6379", 'tcp-check send "AUTH same"'),
+    haproxy("watchers:26379"),
     {SEAL: f"{LOCAL} {SEAL}"},
     {
         "[::]:8200": "127.0.0.1:8200",
@@ -129,3 +162,11 @@ def test_one_mistake_breaks_one_rule(rule: str, words: str, changes: Changes, tm
 @pytest.mark.parametrize("changes", HARMLESS)
 def test_a_sound_setting_breaks_nothing(changes: Changes, tmp_path: Path) -> None:
     assert broken(changes, tmp_path) == {}
+
+
+def test_a_master_without_sentinels_needs_a_disk_too(tmp_path: Path) -> None:
+    found = broken(
+        {"3 # Sentinel": "0", "--sentinel]": "]", "sentinel.conf": "a", "{name: disk, mountPath: /data}": ""}, tmp_path
+    )
+    assert "no Sentinel" in found["redis-candidate"].why
+    assert "cache is on no volume claim" in found["redis-persistence"].why

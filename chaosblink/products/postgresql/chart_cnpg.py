@@ -1,0 +1,79 @@
+"""What the chart rules know about CloudNativePG, whose pods are in no manifest because its operator creates them.
+
+`objects_of_operator` makes up a StatefulSet and Services for each `Cluster`, so that the other rules can treat it like
+any PostgreSQL. That made-up workload keeps the `Cluster` as its `custom_resource`, which the checks below read. They
+yield nothing for any other workload. A violation's `settings` are patterns that locate its cause in the chart.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, text_at, texts_at
+from chaosblink.conformance.charts.release import CUSTOM_RESOURCE_KEY, Workload
+from chaosblink.conformance.charts.rules import LONGEST_FAILOVER_WAIT_S, ChartFindings, ChartRelease, Violation
+
+
+def objects_of_operator(resource: Object) -> list[dict[str, Any]]:
+    """Return simplified manifests of the pods and Services that CloudNativePG creates for a Cluster or a Pooler."""
+    is_cnpg = text_at(resource.data, "apiVersion").startswith("postgresql.cnpg.io/")
+    if not is_cnpg or resource.kind not in ("Cluster", "Pooler"):
+        return []
+    metadata = mapping_at(resource.data, "metadata")
+    labels = {"cnpg.io/cluster": resource.name, "cnpg.io/podRole": "instance"}
+
+    def service(suffix: str, selector: dict[str, str]) -> dict[str, Any]:
+        spec = {"selector": selector, "ports": [{"port": 5432}]}
+        return {"kind": "Service", "metadata": metadata | {"name": resource.name + suffix}, "spec": spec}
+
+    if resource.kind == "Pooler":
+        return [service("", {})]
+    container = {"name": "postgres", "image": "postgres", "ports": [{"containerPort": 5432, "name": "postgresql"}]}
+    all_labels = texts_at(metadata, "labels") | texts_at(resource.spec, "inheritedMetadata", "labels") | labels
+    template = {"metadata": {"labels": all_labels}, "spec": {"containers": [container]}}
+    spec = {"replicas": int_at(resource.spec, "instances", default=1), "template": template}
+    pods = {"kind": "StatefulSet", "metadata": metadata, "spec": spec, CUSTOM_RESOURCE_KEY: resource.data}
+    primary = labels | {"cnpg.io/instanceRole": "primary"}
+    return [pods, service("-rw", primary), service("-ro", labels), service("-r", labels)]
+
+
+def check_protection(release: ChartRelease, workload: Workload) -> ChartFindings:
+    """Yield a violation if a Cluster turns off the operator's anti-affinity or disruption budget, and has none."""
+    spec = mapping_at(workload.custom_resource, "spec")
+    is_spread = mapping_at(spec, "affinity", "additionalPodAntiAffinity") or spec.get("topologySpreadConstraints")
+    if text_at(spec, "affinity", "enablePodAntiAffinity") == "false" and not is_spread:
+        yield Violation(
+            f"nothing keeps the pods of {workload} apart",
+            "set `enablePodAntiAffinity: true`",
+            release.repair_values(workload, "apart"),
+            settings=("enablePodAntiAffinity",),
+        )
+    if text_at(spec, "enablePDB") == "false" and not release.selecting(workload, "PodDisruptionBudget"):
+        yield Violation(
+            f"{workload} has no disruption budget",
+            "set `enablePDB: true`",
+            release.repair_values(workload, "budget"),
+            settings=("enablePDB",),
+        )
+
+
+def check_operator_acts(workload: Workload) -> ChartFindings:
+    """Yield whatever stops a Cluster's servers, or keeps the operator from promoting one in time."""
+    annotations = texts_at(workload.custom_resource, "metadata", "annotations")
+
+    def caused_by(annotation: str, state: str) -> Violation:
+        return Violation(f"{workload} {state}", f"remove the annotation `{annotation}`", settings=(annotation,))
+
+    if annotations.get("cnpg.io/hibernation") == "on":
+        yield caused_by("cnpg.io/hibernation", "hibernates, so it has no pods")
+    if annotations.get("cnpg.io/fencedInstances", "").strip("[] \n"):
+        yield caused_by("cnpg.io/fencedInstances", "has fenced instances, in which PostgreSQL is shut down")
+    if annotations.get("cnpg.io/reconciliationLoop") == "disabled":
+        yield caused_by("cnpg.io/reconciliationLoop", "is ignored by its operator")
+    delay_s = int_at(workload.custom_resource, "spec", "failoverDelay")
+    if delay_s > LONGEST_FAILOVER_WAIT_S:
+        why = f"{workload} waits {delay_s} s for a dead primary"
+        yield Violation(why, "lower `failoverDelay`, whose default is 0", settings=("failoverDelay",))
+    elif delay_s:
+        yield Unexamined(f"whether the clients of {workload} can wait for its `failoverDelay` of {delay_s} s")
