@@ -51,6 +51,8 @@ def cause(line: str, source: str, values: Iterable[str]) -> str:
         keys = [key for key in re.findall(r"\.Values\.([\w.]+)", message) if key in source] or ["a value"]
         advice = "escape its braces as {{`...`}}"
         return f"{first}{number}: {keys[0]} goes through `tpl`, which lacks one of its functions; {advice}"
+    if "bad character U+002D '-'" in message:
+        return f'{first}{number}: a key with a dash cannot follow a dot; write `index .Values "the-key"`'
     # The cause follows the last `executing "NAME" at` or `FILE:LINE:`.
     *_, end = re.split(r'executing "[^"]*" at |\.\w+(?::\d+)+\)?:? |\.ya?ml: ', message)
     end = _without_values(end, source, values)

@@ -266,6 +266,7 @@ class Container:
     def __post_init__(self) -> None:
         self.name = text_at(self.spec, "name")
         self.image = image_name(text_at(self.spec, "image"))
+        self.tag = text_at(self.spec, "image").partition("@")[0].rpartition("/")[2].partition(":")[2]
         self.command_line = [as_text(word) for key in ("command", "args") for word in list_at(self.spec, key)]
         self.ports = {int_at(port, "containerPort"): text_at(port, "name") for port in mappings_at(self.spec, "ports")}
         """The name of each port, by its number."""

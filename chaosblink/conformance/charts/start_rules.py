@@ -17,7 +17,7 @@ from difflib import get_close_matches
 
 from chaosblink.conformance.charts.addresses import Address
 from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, mappings_at, matches, text_at, texts_at
-from chaosblink.conformance.charts.references import CONFIG_MAP, SECRET, Reference, content_of
+from chaosblink.conformance.charts.references import CONFIG_MAP, Reference, content_of
 from chaosblink.conformance.charts.release import CUSTOM_RESOURCE_KEY, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
@@ -38,6 +38,8 @@ from chaosblink.recording.chart_results import WILL_IT_START
 _COPIED = re.compile("reflect|replicat|kubed|sync")
 """Annotations with which a controller copies an object into other namespaces."""
 _PRE_INSTALL = "pre-install"
+_BITNAMI_IMAGE = re.compile(r"((registry-1\.|index\.)?docker\.io/)?bitnami/(?!sealed-secrets|minideb)[\w.-]+:[\w.-]+")
+"""An image with a tag in Bitnami's catalog on Docker Hub, apart from its separate projects."""
 
 
 @chart_rule(
@@ -84,6 +86,22 @@ def _shared_claim(workload: Workload) -> str:
     ]
     claims = [text_at(workload.volumes, name, "persistentVolumeClaim", "claimName") for name in data_volumes]
     return claims[0] if claims and all(claims) else ""
+
+
+@chart_rule(
+    "chart-images",
+    WILL_IT_START,
+    "No image is known to be gone from its registry",
+    effect="the image cannot be pulled, because Bitnami has moved its versioned images",
+    fix="use a copy of your own, or `bitnamilegacy`, which gets no updates; Bitnami's charts then also need "
+    "`global.security.allowInsecureImages`. If your nodes have a mirror, turn this rule off",
+)
+def images(release: ChartRelease) -> ChartFindings:
+    for workload in release.workloads:
+        for container in workload.all_containers:
+            if _BITNAMI_IMAGE.fullmatch(text_at(container.spec, "image")) and container.tag != "latest":
+                name = f"bitnami/{container.image}"
+                yield Violation(f"{workload} uses a version of {name}", settings=(whole_name_pattern(name),))
 
 
 @chart_rule(
@@ -252,7 +270,7 @@ def intended_service(release: ChartRelease, address: Address) -> Object | None:
     WILL_IT_START,
     "No hook needs something that Helm installs after it",
     effect="the installation fails, because Helm waits for the hook first",
-    fix="make it an ordinary Job, or install what it needs as an earlier release",
+    fix="install what it needs as an earlier release, or make it an ordinary Job with the revision in its name",
     settings=(r"helm\.sh/hook(?!-)",),
 )
 def hooks(release: ChartRelease) -> ChartFindings:
@@ -279,8 +297,7 @@ def hooks(release: ChartRelease) -> ChartFindings:
                 for resource in late
             ]
             why = f"the {_PRE_INSTALL} hook {workload} needs {' and '.join(names)}, which Helm installs later"
-            only_servers = all(resource.kind not in (SECRET, CONFIG_MAP) for resource in late)
-            yield Violation(why, values=release.repair_values(workload, "chart-hooks") if only_servers else None)
+            yield Violation(why)
 
 
 def is_installed_after_hook(needed: Object, hook: Object) -> bool:

@@ -31,7 +31,8 @@ _AMOUNT = re.compile(
     DO_VALUES_MATTER,
     "Every value changes what is installed",
     effect="the chart's defaults apply instead",
-    fix="move each value to a key that is read, or delete it",
+    fix="move each value to a key that is read, or delete it; give a key that is left empty the value `{}`, "
+    "or else Helm drops its defaults",
 )
 def unread(values: ValueSearch) -> ChartFindings:
     yield HOLDS
@@ -41,7 +42,8 @@ def unread(values: ValueSearch) -> ChartFindings:
         groups: dict[tuple[str, Key, Key], list[Key]] = {}  # by file, wrong part and what was meant
         for key in values.ineffective:
             groups.setdefault((values.places[key].file, *_mistake_in(key, values)), []).append(key)
-        order = sorted(groups.items(), key=lambda group: not group[0][2])  # those with a likely key come first
+        # The mistakes that explain most values come first, and among equals those with a likely key.
+        order = sorted(groups.items(), key=lambda group: (-len(group[1]), not group[0][2]))
         yield from (Violation(_finding_text(values, old, new, keys)) for (_, old, new), keys in order)
         yield from (Unexamined(f"the value {'.'.join(key)}, {why}") for key, why in values.excused.items())
         if untried := values.untried_count:

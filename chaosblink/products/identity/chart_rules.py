@@ -21,18 +21,22 @@ from chaosblink.conformance.charts.rules import (
     ChartFindings,
     ChartRelease,
     ChartSupport,
+    Expected,
     HelmValues,
     Undecided,
     Violation,
     chart_rule,
 )
 from chaosblink.conformance.charts.start_rules import is_installed_after_hook
+from chaosblink.products.identity.chart_settings import hidden_source, settings_of
 from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_START
 
 _DATABASE = re.compile(
     r"""(?im)^ZITADEL_DATABASE_\w+_(HOST|DSN)=|^["']?Database["']?:\s*(\n[ \t].*)*?\n[ \t]+(Host|DSN):|"Database":"""
 )
 """A database host or DSN in ZITADEL's variables, YAML or JSON."""
+_DATABASE_LOGIN = re.compile(r"ZITADEL_DATABASE_\w+_(DSN|USER_PASSWORD|USER_SSL_CERT)|PGPASS\w+")
+"""The settings with which ZITADEL can prove to its database who it is."""
 
 
 def _zitadels(release: ChartRelease) -> list[Container]:
@@ -54,9 +58,6 @@ def repairs_for(workload: Workload) -> dict[str, HelmValues]:
     """Return the Helm values for each repair by its name, if the workload comes from a chart that we know."""
     if not workload.object.source or not any(container.image == "zitadel" for container in workload.containers):
         return {}
-    if workload.labels.get(COMPONENT_LABEL) in ("init", "setup"):
-        later = {"annotations": {"helm.sh/hook": "post-install,pre-upgrade"}}
-        return {"chart-hooks": {"initJob": later, "setupJob": later}}
     if workload.labels.get(COMPONENT_LABEL) != "start":
         return {}
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
@@ -73,29 +74,75 @@ CHART_SUPPORT = ChartSupport(repairs=repairs_for)
     "identity-database",
     WILL_IT_START,
     "ZITADEL knows its database",
-    effect="ZITADEL looks for PostgreSQL in its own pod, and exits",
+    effect="ZITADEL cannot connect to PostgreSQL, and exits",
     fix="set `Database.Postgres.Host`, with a user and a password, in ZITADEL's configuration",
     usual_key="zitadel.configmapConfig.Database.Postgres.Host",
 )
 def database(release: ChartRelease) -> ChartFindings:
     for container in _zitadels(release):
-        unreadable_files = (value.origin for value in container.files.values() if value.text is None)
-        has_proxy = any(other.is_proxy_or_exporter for other in container.workload.all_containers)
         if _DATABASE.search(container.searchable_text):
-            yield HOLDS
-        elif source := container.unseen_settings or next(unreadable_files, ""):
+            yield _check_database_password(release, container)
+        elif source := hidden_source(container):
             yield Undecided(f"{container} may get its database from {source}")
-        elif has_proxy or "/vault/secrets" in " ".join(container.command_line):
+        elif _has_proxy(container):
             yield Undecided(f"{container} may get its database from another container")
         else:
             hook = container.workload.object
-            later = [
-                server
-                for server in release.servers_of_kind("postgresql")
-                if is_installed_after_hook(server.workload.object, hook)
-            ]
+            databases = release.servers_of_kind("postgresql")
+            later = [server for server in databases if is_installed_after_hook(server.workload.object, hook)]
             too_early = f", and as a pre-install hook it runs before {later[0]} exists" if later else ""
             yield Violation(f"{container} has no database setting{too_early}")
+        if "post-install" in container.workload.object.hooks:
+            yield Expected("an installation without `--wait`, with which Helm waits for ZITADEL before it is set up")
+
+
+def _has_proxy(zitadel: Container) -> bool:
+    return any(other.is_proxy_or_exporter for other in zitadel.workload.all_containers)
+
+
+def _check_database_password(release: ChartRelease, zitadel: Container) -> Violation | None:
+    """Return a violation if ZITADEL has no password, although the release's PostgreSQL asks for one."""
+    may_log_in = any(map(_DATABASE_LOGIN.fullmatch, settings_of(zitadel))) or hidden_source(zitadel)
+    reached = [server for address in release.addresses.get(zitadel.workload, ()) for server in address.servers(release)]
+    if may_log_in or _has_proxy(zitadel) or not any(map(_asks_for_password, reached)):
+        return HOLDS
+    return Violation(
+        f"{zitadel} has no password for its database user",
+        "set `Database.Postgres.User.Username` and `Password`",
+        usual_key="zitadel.secretConfig.Database.Postgres.User.Password",
+    )
+
+
+def _asks_for_password(server: Container) -> bool:
+    """Return whether a PostgreSQL or its pooler is set up with a password, and trusts no client without one."""
+    cluster = server.workload.custom_resource  # CloudNativePG's, which always has passwords
+    has_password = cluster or any(re.match(r"(PGPOOL_)?POSTGRES\w*_PASSWORD", name) for name in server.variables)
+    return bool(has_password) and not re.search(r"\btrust\b", f"{server.searchable_text} {cluster}")
+
+
+@chart_rule(
+    "identity-tls",
+    WILL_IT_START,
+    "ZITADEL has a certificate, or its TLS is off",
+    effect="ZITADEL exits at once",
+    fix="give it `TLS.CertPath` and `TLS.KeyPath`; behind a proxy that ends TLS, set `TLS.Enabled: false`",
+    usual_key="zitadel.configmapConfig.TLS.Enabled",
+)
+def tls(release: ChartRelease) -> ChartFindings:
+    for container in _zitadels(release):
+        command = " ".join(container.command_line)
+        if not re.search(r"\bstart\b", command):  # the Jobs do not listen
+            continue
+        settings = settings_of(container)
+        mode = re.search(r"--tlsMode[= ](\S+)", command)  # it wins over the setting, whose default is true
+        is_on = mode[1] == "enabled" if mode else settings.get("ZITADEL_TLS_ENABLED", "true").lower() in ("true", "1")
+        has_both = all({f"ZITADEL_TLS_{part}", f"ZITADEL_TLS_{part}PATH"} & settings.keys() for part in ("CERT", "KEY"))
+        if has_both or not is_on:
+            yield HOLDS
+        elif source := hidden_source(container):
+            yield Undecided(f"{container} may get its TLS settings from {source}")
+        else:
+            yield Violation(f"{container} has TLS on, which is the default, but no certificate with a key")
 
 
 @chart_rule(

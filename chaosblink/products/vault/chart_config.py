@@ -1,11 +1,9 @@
-"""Reads the configuration of a Vault or OpenBao server from a Helm chart's rendered manifests.
+"""Reads the configuration of a Vault or OpenBao server from rendered manifests, for `chart_rules.py`.
 
-The rules in `chart_rules.py` use it to judge a chart without installing it. The configuration is HCL or JSON, in a
-mounted file or a variable. A block such as `storage "raft" { path = "/data" }` has the *key* `storage` and the *type*
-`raft`, and is parsed to `{"storage": {"raft": {"path": "/data"}}}`.
+The configuration is HCL or JSON, in a mounted file or a variable. It consists of blocks with a type, such as
+`storage "raft" { ... }`.
 
-`mapping_at(data, *keys)` and its like follow nested keys, and return an empty value if one is missing. A container's
-`unseen_settings` names a ConfigMap or Secret that it uses, but that the manifests lack.
+A container's `unseen_settings` names a ConfigMap or Secret that it uses, but that the manifests lack.
 """
 
 from __future__ import annotations
@@ -14,7 +12,7 @@ import json
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import cache, lru_cache
+from functools import lru_cache
 from typing import Any
 
 from chaosblink.conformance.charts.input_limits import MOST_OBJECTS
@@ -25,30 +23,44 @@ from chaosblink.conformance.charts.rules import (
     ChartRelease,
     Undecided,
 )
+from chaosblink.products.vault import hcl
 
-_REPEATABLE = re.compile(r'(?<![\w"])"?(listener|seal)"?[ \t]+"?(\w+)"?(?=\s*\{)')
-"""The beginning of a block of which a configuration may have several of one type."""
 _LONGEST = 100_000
 """The characters of the longest configuration that is parsed."""
 
 
-@cache
-def _hcl_parser() -> Any:
-    """Return the one parser. `hcl.loads` would build its tables again for every text."""
-    from hcl.parser import HclParser
-
-    return HclParser()
-
-
 @lru_cache(maxsize=MOST_OBJECTS)
+def _parse(content: str) -> hcl.Parsed | None:
+    with suppress(ValueError, RecursionError):
+        is_json = content.lstrip().startswith("{")
+        return hcl.Parsed(mapping_at(json.loads(content)), []) if is_json else hcl.parse(content)
+    return None
+
+
 def parse_config(content: str) -> dict[str, Any] | None:
     """Return a configuration in HCL 1 or JSON; None if it is invalid."""
-    # The library keeps only the last of two blocks with the same type, so each type gets its position: `tcp#120`.
-    content = _REPEATABLE.sub(lambda block: f'{block[1]} "{block[2]}#{block.start()}"', content)
-    with suppress(ValueError, IndexError, TypeError, AttributeError, RecursionError):
-        is_json = content.lstrip().startswith("{")
-        return mapping_at(json.loads(content) if is_json else _hcl_parser().parse(content))
-    return None
+    return parsed.settings if (parsed := _parse(content)) else None
+
+
+def why_config_is_refused(server: Container) -> Iterator[tuple[str, str]]:
+    """Yield each mistake in valid HCL for which the server exits, as the end of a sentence and its fix."""
+    for parsed in filter(None, map(_parse, config_texts(server))):
+        if sum(map(len, blocks_under(parsed.settings, "storage"))) > 1:
+            yield "has two `storage` blocks", "keep one of them"
+        for key in parsed.repeated_keys if _is_vault_since(server, (1, 21)) else ():
+            yield f"sets `{key}` twice in one block, which Vault refuses since 1.21", "keep one of them"
+    may_set_mlock = server.unseen_settings or "disable_mlock" in server.searchable_text.lower()
+    if storage_of(server)[0] == "raft" and _is_vault_since(server, (1, 20)) and not may_set_mlock:
+        yield "lacks `disable_mlock`, which Raft needs since Vault 1.20", "add `disable_mlock = true`"
+
+
+def _is_vault_since(server: Container, version: tuple[int, int]) -> bool:
+    """Return whether an image is HashiCorp's Vault, and not OpenBao, of at least this version."""
+    if server.image not in ("vault", "vault-enterprise"):
+        return False
+    if numbers := re.match(r"v?(\d+)\.(\d+)", server.tag):
+        return (int(numbers[1]), int(numbers[2])) >= version
+    return server.tag == "latest"
 
 
 def config_texts(server: Container) -> list[str]:
@@ -69,21 +81,20 @@ def blocks_under(data: Any, key: str) -> list[dict[str, Any]]:
 
 def config_blocks(server: Container, key: str) -> list[tuple[str, dict[str, Any]]]:
     """Return the type and the settings of each block such as `listener "tcp"`."""
-    blocks: list[tuple[str, dict[str, Any]]] = []
-    for content in config_texts(server):
-        for by_type in blocks_under(parse_config(content), key):
-            for suffixed_type in by_type:
-                block_type = str(suffixed_type).partition("#")[0]  # without the suffix from `parse_config`
-                blocks += [(block_type, settings) for settings in blocks_under(by_type, suffixed_type)]
-    return blocks
+    found = [block for content in config_texts(server) for block in blocks_under(parse_config(content), key)]
+    return [
+        (block_type, settings)
+        for block in found
+        for block_type in block
+        for settings in blocks_under(block, block_type)
+    ]
 
 
 def storage_of(server: Container) -> tuple[str, dict[str, Any]]:
-    """Return the storage's type and settings; an empty type if the manifests do not show it."""
+    """Return the storage's type and settings; no type if the manifests do not show it."""
     if "-dev" in " ".join(server.command_line).split():
         return "inmem", {}
-    blocks = config_blocks(server, "storage") or config_blocks(server, "backend")  # `backend` is the older name
-    return blocks[-1] if blocks else ("", {})
+    return (config_blocks(server, "storage") or config_blocks(server, "backend") or [("", {})])[-1]
 
 
 def listeners_of(server: Container) -> list[tuple[str, str]]:
@@ -120,12 +131,8 @@ def has_seal(server: Container) -> bool:
 
 
 def vault_servers(release: ChartRelease) -> Iterator[tuple[Container, Undecided | None]]:
-    """Yield each Vault container, with the reason why no rule can judge it; HOLDS (None) if there is no such reason.
-
-    Every configuration has a storage. If we see none, the real configuration is somewhere that we cannot read.
-    """
+    """Yield each Vault container, with `Undecided` if the manifests do not show its storage, or else `HOLDS`."""
     for server in release.servers_of_kind("vault"):
         is_invalid = any(parse_config(one) is None for one in config_texts(server))
         source = server.unseen_settings or ("a file that is no valid HCL" if is_invalid else "a script, or its image")
-        storage_type, _ = storage_of(server)
-        yield server, HOLDS if storage_type else Undecided(f"{server} gets its configuration from {source}")
+        yield server, HOLDS if storage_of(server)[0] else Undecided(f"{server} gets its configuration from {source}")

@@ -1,16 +1,13 @@
 """The Helm values that repair what the chart rules find in vault-helm and openbao-helm.
 
-The chart rules check a rendered Helm chart without installing it. A broken rule asks for a repair by its name, and the
-output prints those values for the user to paste. A `Workload` is a rendered StatefulSet or Deployment.
-
-The repair `raft` replaces the whole configuration with one for Raft, so it is offered only if the user has not
-customized theirs. Otherwise, a Raft cluster gets `three`, which only asks for three servers.
+A rule asks for a repair by its name, and the output prints those values for the user to paste. A `Workload` is a
+rendered StatefulSet or Deployment.
 """
 
 from __future__ import annotations
 
-from chaosblink.conformance.charts.objects import text_at
-from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.objects import merged, text_at
+from chaosblink.conformance.charts.release import Workload
 from chaosblink.conformance.charts.rules import HelmValues
 from chaosblink.products.vault.chart_config import config_blocks, config_texts, parse_config, storage_of
 
@@ -29,37 +26,36 @@ def repairs_for(workload: Workload) -> dict[str, HelmValues]:
     repairs: dict[str, HelmValues] = {
         "chart-budgets": {"server": {"ha": {"disruptionBudget": {"enabled": True, "maxUnavailable": 1}}}},
         "vault-config": {"server": {"livenessProbe": {"path": LENIENT_HEALTH_PATH, "execCommand": []}}},
-        "vault-persistence": {"server": {"dataStorage": {"enabled": True}}},
         "vault-service": {"server": {"service": {"publishNotReadyAddresses": False}}},
     }
     server = workload.containers[0]
     storage, settings = storage_of(server)
+    keys = {key for content in config_texts(server) for key in parse_config(content) or ["invalid"]}
+    listener_keys = [
+        listener.keys() - {"address", "cluster_address"} for _, listener in config_blocks(server, "listener")
+    ]
+    is_plain = keys <= _PLAIN_KEYS and listener_keys in ([], [{"tls_disable"}])
     has_plain_storage = storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}
-    if _is_plain_besides_storage(server) and has_plain_storage:  # replacing the configuration loses nothing
-        home = "openbao" if server.name == "openbao" else "vault"
-        raft = {"enabled": True, "config": _raft_config(workload, home)}
+    if is_plain and has_plain_storage:  # replacing the configuration loses nothing of the user's
+        raft = {"enabled": True, "config": _raft_config(workload, "openbao" if server.name == "openbao" else "vault")}
         repairs["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, workload.replicas), "raft": raft}}}
     elif storage == "raft":
         repairs["three"] = {"server": {"ha": {"replicas": 3}}}
+    volume = {"server": {"dataStorage": {"enabled": True}}}
+    if storage != "raft":
+        repairs["vault-persistence"] = volume
+    elif "raft" in repairs:  # with Raft under `ha.config`, the chart makes no volume, so the configuration must move
+        repairs["vault-persistence"] = merged(repairs["raft"], volume)
     return repairs
 
 
-def _is_plain_besides_storage(server: Container) -> bool:
-    """Return whether a configuration has only the chart's default keys, and no listener but the default one."""
-    # A text that cannot be parsed may have anything, so it counts as a key of the user's.
-    keys = {key for content in config_texts(server) for key in parse_config(content) or ["invalid"]}
-    keys_of_each_listener = [
-        listener.keys() - {"address", "cluster_address"} for _, listener in config_blocks(server, "listener")
-    ]
-    return keys <= _PLAIN_KEYS and keys_of_each_listener in ([], [{"tls_disable"}])
-
-
 def _raft_config(workload: Workload, home: str) -> str:
-    """Return the chart's default for Raft, with a `retry_join` for every server. The data goes into `/{home}/data`."""
+    """Return the chart's default for Raft, with every server as a way to join."""
     peers = [
         f"{workload.name}-{n}.{text_at(workload.object.spec, 'serviceName')}" for n in range(max(3, workload.replicas))
     ]
     joins = "".join(f'  retry_join {{ leader_api_addr = "http://{peer}:8200" }}\n' for peer in peers)
     listener = 'listener "tcp" {\n  tls_disable = 1\n  address = "[::]:8200"\n  cluster_address = "[::]:8201"\n}'
+    listener = f"# TLS is off, as in the chart's default. For production, add certificates and use https.\n{listener}"
     storage = f'storage "raft" {{\n  path = "/{home}/data"\n{joins}}}'
     return f'ui = true\n{listener}\n{storage}\nservice_registration "kubernetes" {{}}\n'

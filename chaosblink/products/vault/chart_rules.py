@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 
 from chaosblink.conformance.charts.objects import mapping_at, mappings_at, text_at, texts_at
-from chaosblink.conformance.charts.release import Workload
+from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
     REPLICAS_PATTERN,
@@ -35,6 +35,7 @@ from chaosblink.products.vault.chart_config import (
     states_failing_probe,
     storage_of,
     vault_servers,
+    why_config_is_refused,
 )
 from chaosblink.products.vault.chart_raft import (
     check_cluster_address,
@@ -96,39 +97,48 @@ def storage(release: ChartRelease) -> ChartFindings:
 )
 def config(release: ChartRelease) -> ChartFindings:
     for server, undecided in vault_servers(release):
-        is_invalid = any(parse_config(one) is None and _STORAGE.search(one) for one in config_texts(server))
-        if is_invalid and "envsubst" not in server.searchable_text:
-            yield Violation(
-                f"the configuration of {server} is no valid HCL", "check its quotes and braces", settings=(_CONFIG,)
-            )
         yield undecided
-        workload = server.workload
-        listeners = listeners_of(server)
-        may_get_files_later = _is_injected(workload) or workload.init_containers
-        for _, listener in () if may_get_files_later else config_blocks(server, "listener"):
-            for key in () if is_on(listener, "tls_disable") else ("tls_cert_file", "tls_key_file"):
-                if text_at(listener, key).startswith("/") and not server.mount_of(text_at(listener, key)):
-                    yield Violation(
-                        f"the {key} of {server} is in none of its volumes", settings=(whole_name_pattern(key),)
-                    )
-        if listeners and all(_LOOPBACK.match(address) for _, address in listeners):
-            yield Violation(
-                f"{server} listens only on the loopback address",
-                'set `address = "[::]:8200"`',
-                settings=('listener +"',),
-            )
-        # With a `seal`, a restart unseals the server. In development mode it is never sealed.
-        states = [
-            one for one in states_failing_probe(server, "livenessProbe") if one != "sealed" or not has_seal(server)
-        ]
-        if states and not undecided and storage_of(server)[0] != "inmem":
-            why = f"the liveness probe of {server} kills a server that is {' or '.join(states)}"
-            yield Violation(
-                why,
-                f"probe `{LENIENT_HEALTH_PATH}`",
-                release.repair_values(workload, "vault-config"),
-                settings=("livenessProbe:",),
-            )
+        yield from _check_syntax(server)
+        yield from _check_listeners(server)
+        if not undecided and storage_of(server)[0] != "inmem":  # in development mode, it is never sealed
+            yield from _check_liveness_probe(release, server)
+
+
+def _check_syntax(server: Container) -> ChartFindings:
+    is_invalid = any(parse_config(text) is None and _STORAGE.search(text) for text in config_texts(server))
+    if is_invalid and "envsubst" not in server.searchable_text:  # that may turn placeholders into valid HCL
+        why = f"the configuration of {server} is no valid HCL"
+        yield Violation(why, "check its quotes and braces", settings=(_CONFIG,))
+    for mistake, fix in why_config_is_refused(server):
+        yield Violation(f"the configuration of {server} {mistake}", fix, settings=(_CONFIG,))
+
+
+def _check_listeners(server: Container) -> ChartFindings:
+    may_get_files_later = _is_injected(server.workload) or server.workload.init_containers
+    for _, listener in config_blocks(server, "listener"):
+        if may_get_files_later or is_on(listener, "tls_disable"):
+            continue
+        for key in ("tls_cert_file", "tls_key_file"):
+            path = text_at(listener, key)
+            if path.startswith("/") and not server.mount_of(path):
+                yield Violation(f"the {key} of {server} is in none of its volumes", settings=(whole_name_pattern(key),))
+    addresses = [address for _, address in listeners_of(server)]
+    if addresses and all(map(_LOOPBACK.match, addresses)):
+        why = f"{server} listens only on the loopback address"
+        yield Violation(why, 'set `address = "[::]:8200"`', settings=('listener +"',))
+
+
+def _check_liveness_probe(release: ChartRelease, server: Container) -> ChartFindings:
+    states = states_failing_probe(server, "livenessProbe")
+    if has_seal(server):  # then a restart unseals the server
+        states = [state for state in states if state != "sealed"]
+    if states:
+        yield Violation(
+            f"the liveness probe of {server} kills a server that is {' or '.join(states)}",
+            f"probe `{LENIENT_HEALTH_PATH}`",
+            release.repair_values(server.workload, "vault-config"),
+            settings=("livenessProbe:",),
+        )
 
 
 def _is_injected(workload: Workload) -> bool:
@@ -273,7 +283,7 @@ def auto_unseal(release: ChartRelease) -> ChartFindings:
     WILL_IT_FAIL_OVER,
     "Vault's data outlives its pod",
     effect="a replaced pod has lost its data, and with it the secrets or its vote",
-    fix="put the storage's `path` on a volume claim",
+    fix="put the storage's `path` on a volume claim; in HA mode, vault-helm makes one only if its `raft` is enabled",
     experiment="vault-all-kill",
     settings=(_CONFIG,),
 )

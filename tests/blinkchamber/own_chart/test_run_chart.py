@@ -212,7 +212,7 @@ def test_a_chart_may_define_its_kinds_in_several_files(world):
     ],
 )
 def test_a_zitadel_that_cannot_be_set_up_is_refused_before_the_cluster_exists(world, tag, corrections, is_refused):
-    box = {"name": "zitadel", "image": f"ghcr.io/zitadel/zitadel:{tag}", "args": ["start"]}
+    box = {"name": "zitadel", "image": f"ghcr.io/zitadel/zitadel:{tag}", "args": ["start", "--tlsMode=external"]}
     box |= {"env": [{"name": "ZITADEL_DATABASE_POSTGRES_HOST", "value": "db.example.org"}]}
     pods = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "zitadel"}}
     (world.folder / "shop/templates/zitadel.yaml").write_text(

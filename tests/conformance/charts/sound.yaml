@@ -118,6 +118,7 @@ spec:
           args: [start]
           env:
             - {name: ZITADEL_DATABASE_POSTGRES_HOST, value: db-primary}
+            - {name: ZITADEL_TLS_ENABLED, value: "false"}
             - {name: ZITADEL_MASTERKEY, valueFrom: {secretKeyRef: {name: keys, key: master}}}
             - {name: CACHE, value: "redis+sentinel://watchers:26379/mymaster"}
             - {name: REDIS_READ_URL, value: "redis://cache:6379"}

@@ -51,6 +51,7 @@ def changed(old: str, new: str) -> str:
         ("{{ fail (b64enc .Values.x) }}", "canary", "a.yaml:1: [left out]"),
         ("{{ fail .Values.x }} # canary", "canary", "a.yaml:1: [left out]"),
         ("{{ fail .Values.x }}", "!#% 4711 canary\ncanary", "a.yaml:1: [left out]"),
+        ("a: {{ .Values.my-key }}", "canary", "a key with a dash cannot follow a dot"),
         ("a: {{ tpl .Values.x . }}", "{{canary}}", "x goes through `tpl`"),
     ],
 )

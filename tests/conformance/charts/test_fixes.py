@@ -25,6 +25,7 @@ CASES = [
     ("vault", f"{RAFT} server.ha.replicas=2", "vault-quorum"),
     ("vault", f"{RAFT} server.ha.replicas=2 {OWN_CONFIG}", "vault-quorum"),
     ("vault", f"{RAFT} server.dataStorage.enabled=false", "vault-persistence"),
+    ("vault", 'server.ha.config=storage"raft"{path="/vault/data"}', "vault-persistence"),
     ("vault", "server.ha.disruptionBudget.enabled=false", "chart-budgets"),
     ("vault", "server.ha.disruptionBudget.maxUnavailable=2", "chart-budgets"),
     ("vault", "", "vault-service"),
@@ -63,9 +64,8 @@ CASES = [
     ("zitadel", "replicaCount=1", "identity-replicas"),
     ("zitadel", 'topologySpreadConstraints=[{"topologyKey":"zone"}]', "identity-replicas"),
     ("zitadel", "", "chart-budgets"),
-    ("zitadel", "", "chart-hooks"),
 ]
-NEED_AN_UMBRELLA = ("vault-service", "vault-injector", "chart-hooks")
+NEED_AN_UMBRELLA = ("vault-service", "vault-injector")
 SENTINELS = "architecture=replication sentinel.enabled=true"
 PUBLIC = {
     "vault": {"vault": "server.ha.enabled=true", "openbao": "server.ha.enabled=true"},

@@ -55,6 +55,10 @@ def haproxy(server: str, first_line: str = "") -> Changes:
     return added(json.dumps(front | {"spec": {"template": {"spec": pod}}}))
 
 
+VAULT_2 = {"openbao:2": "vault:2.0.1"}
+NO_MLOCK = {SEAL: f"disable_mlock = true {SEAL}"}
+TLS_OFF, DB = 'ZITADEL_TLS_ENABLED, value: "false"', "ports: [{containerPort: 5432}]"
+DB_PASSWORD = beside(DB, "env: [{name: POSTGRES_PASSWORD, value: a}]")
 UNSEALER = pooler(1, "bank-vaults") | {SEAL: f"# {SEAL}"}
 MISTAKES: list[tuple[str, str, Changes]] = [
     ("vault-config", "only on the loopback", {"[::]:8200": "127.0.0.1:8200"}),
@@ -78,6 +82,13 @@ MISTAKES: list[tuple[str, str, Changes]] = [
     ("postgresql-manager", "waits 600 s", added(CNPG % f"{WAITS}, failoverDelay: 600")),
     ("redis-service", "checks the servers", haproxy("cache:6379")),
     ("redis-service", "the Sentinels", haproxy("watchers:26379") | {SENTINEL: f"requirepass a\n    {SENTINEL}"}),
+    ("vault-config", "lacks `disable_mlock`", VAULT_2),
+    ("vault-config", "sets `region` twice", VAULT_2 | NO_MLOCK | {"kms_key_id": "region"}),
+    ("vault-config", "two `storage` blocks", {'storage "raft"': 'storage "file" {} storage "raft"'}),
+    ("identity-tls", "no certificate", {TLS_OFF: "ZITADEL_TLS_CERTPATH, value: /a"}),
+    ("identity-tls", "no certificate", {"args: [start]": "args: [start, --tlsMode, enabled]"}),
+    ("identity-database", "no password", DB_PASSWORD),
+    ("chart-images", "bitnami/kubectl", {"example.test/app:1": "docker.io/bitnami/kubectl:1.30"}),
     ("vault-auto-unseal", "no `seal` in use", {SEAL: f'{SEAL} disabled = "true"'}),
     (
         "vault-injection",
@@ -109,6 +120,11 @@ MISTAKES: list[tuple[str, str, Changes]] = [
     ),
 ]
 HARMLESS: list[Changes] = [
+    VAULT_2 | NO_MLOCK,
+    {"openbao:2": "vault:1.19.5", "kms_key_id": "region"},
+    {TLS_OFF: "ZITADEL_TLS_CERTPATH, value: /a}\n            - {name: ZITADEL_TLS_KEYPATH, value: /b"},
+    DB_PASSWORD | {"name: MAIL": "name: ZITADEL_DATABASE_POSTGRES_USER_PASSWORD"},
+    {"example.test/app:1": "bitnami/kubectl:latest"},
     {".vault-internal:8200": ".example.org:8200"},
     auto_join(r"namespace=default label_selector=\"app=vault, tier in (store)\""),
     annotated_cnpg("hibernation: 'off', cnpg.io/fencedInstances: '[]'"),

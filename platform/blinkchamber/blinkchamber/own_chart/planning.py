@@ -124,6 +124,8 @@ def _refuse_obstacles(chart_reading: ChartReading, request: InstallRequest) -> N
     incurable = [
         one for one in chart_reading.obstacles if not (request.has_command and one.rule in _RULES_A_COMMAND_MAY_CURE)
     ]
+    if request.images:  # the nodes need not pull what the user loads with --image
+        incurable = [one for one in incurable if one.rule != "chart-images"]
     if not incurable:
         return
     click.echo(chart_reading.text(), err=True)

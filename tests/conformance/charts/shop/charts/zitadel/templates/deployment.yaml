@@ -8,7 +8,7 @@ spec:
     metadata: {labels: {app: zitadel, app.kubernetes.io/component: start}}
     spec:
       topologySpreadConstraints: {{ toJson .Values.topologySpreadConstraints }}
-      containers: [{name: zitadel, image: example.test/zitadel:4, args: [start], env: [{name: ZITADEL_DATABASE_POSTGRES_HOST, value: db-rw}]}]
+      containers: [{name: zitadel, image: example.test/zitadel:4, args: [start, --tlsMode, external], env: [{name: ZITADEL_DATABASE_POSTGRES_HOST, value: db-rw}]}]
 ---
 apiVersion: batch/v1
 kind: Job

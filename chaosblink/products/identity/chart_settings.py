@@ -1,0 +1,35 @@
+"""Reads ZITADEL's settings from its container's manifest, for the chart rules.
+
+Each setting is named like its variable: `TLS: {Enabled: false}` in a file is `ZITADEL_TLS_ENABLED`.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from chaosblink.conformance.charts.objects import as_text, flattened
+from chaosblink.conformance.charts.release import Container
+from chaosblink.system.text_files import FileError
+from chaosblink.system.yaml_files import kubernetes_documents
+
+
+def settings_of(zitadel: Container) -> dict[str, str]:
+    """Return the settings that are not empty. One whose value is outside the manifests has the text `unknown`."""
+    settings = {}
+    for path, content in zitadel.file_texts.items():
+        with suppress(FileError):  # a certificate or a script is no YAML
+            for _, data in kubernetes_documents(content, path):
+                for key, value in flattened(data):
+                    settings["_".join(("ZITADEL", *key)).upper()] = "" if value is None else as_text(value)
+    settings |= {name: "unknown" if value.text is None else value.text for name, value in zitadel.variables.items()}
+    return {name: text for name, text in settings.items() if text}
+
+
+def hidden_source(zitadel: Container) -> str:
+    """Return where further settings may come from, such as "the Secret db"; empty if the manifests hold them all."""
+    if zitadel.unseen_settings:
+        return zitadel.unseen_settings
+    for file in zitadel.files.values():
+        if file.text is None:
+            return file.origin
+    return "another container" if "/vault/secrets" in " ".join(zitadel.command_line) else ""
