@@ -80,6 +80,7 @@ def _single_option(flag: str, metavar: str, text: str) -> Callable[[Any], Any]:
 @click.option("--release", metavar="NAME", help="For a chart: the release's name [default: release-name].")
 @click.option("--namespace", metavar="NAME", help="For a chart or manifests: the release's namespace.")
 @click.option("--chart-version", metavar="VERSION", help="For a chart in a repository [default: the newest].")
+@_single_option("--upgrade-from", "VERSION", "For a chart: compare it with a Git revision, a folder or an archive.")
 @_single_option("--manifests", "PATH", "Read rendered manifests: a file, a folder, or - for standard input.")
 @click.option(
     "--rules-off",
@@ -110,6 +111,8 @@ def conformance(
     With --chart or --manifests, it needs no cluster, and also says whether the release will start.
     Exit code 0 for READY or CLEAN, 1 if a rule is broken or a server does not answer, 2 if it cannot tell.
     """
+    if chart_options["upgrade_from"] == "":  # as from a variable that is not set
+        raise PlatformError("--upgrade-from is empty; name a Git revision, a chart's folder or an archive")
     reads_chart = any(chart_options.values())
     if not platforms and not addresses and not reads_chart:
         raise PlatformError(f"{NAME_A_FILE}; or name one server with --from ADDRESS, or a chart with --chart")

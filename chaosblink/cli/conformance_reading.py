@@ -41,7 +41,11 @@ def read_chart_or_manifests(
         names = {key: chart_options[key] for key in ("release", "namespace", "chart_version") if chart_options[key]}
         files = tuple(map(str, chart_options["files"]))
         wanted = reading.Chart(chart, files, chart_options["sets"], chart_options["texts"], **names)
-        return reading.read_chart(wanted, off, show_first_answers=click.echo)
+        return reading.read_chart(
+            wanted, off, show_first_answers=click.echo, upgrade_from=chart_options["upgrade_from"] or ""
+        )
+    if chart_options["upgrade_from"]:
+        raise PlatformError("--upgrade-from needs --chart, because manifests do not show what an upgrade would render")
     if any(value for key, value in chart_options.items() if key != "namespace"):
         raise PlatformError("manifests are already rendered; -f, --set, --release and --chart-version need --chart")
     return reading.read_manifests(str(manifests), chart_options["namespace"] or "", off)

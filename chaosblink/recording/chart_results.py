@@ -12,12 +12,11 @@ from enum import StrEnum
 
 from chaosblink.recording.rule_results import RuleResult
 
-WILL_IT_START, WILL_IT_FAIL_OVER, DO_VALUES_MATTER = (
-    "Will it start?",
-    "Will it fail over, and lose nothing?",
-    "Do my values do anything?",
-)
-"""The three questions under which these rules are grouped."""
+WILL_IT_START = "Will it start?"
+WILL_IT_FAIL_OVER = "Will it fail over, and lose nothing?"
+DO_VALUES_MATTER = "Do my values do anything?"
+WILL_IT_UPGRADE = "Will the upgrade work, and lose nothing?"
+"""The questions under which these rules are grouped."""
 
 
 class Edit(StrEnum):

@@ -1,9 +1,8 @@
 """Words the answer of `chaosblink conformance` for a Helm chart or manifests, which it reads without installing them.
 
-Each rule answers one question: will it start, will it fail over, or do the values matter? It holds (PASS), is broken
-(FAIL), could not be applied (UNKNOWN or NOT_CHECKED), or was turned OFF by the user. The best verdict is CLEAN and not
-READY, because nothing has run. The base class words the same answer for live servers, and provides the JSON and JUnit
-output.
+Each rule belongs to a question: START, FAIL_OVER, VALUES or UPGRADE. It holds (PASS), is broken (FAIL), could not
+be applied (UNKNOWN or NOT_CHECKED), or was turned OFF by the user. The best verdict is CLEAN and not READY, because
+nothing has run. The base class words the same answer for live servers, and provides the JSON and JUnit output.
 """
 
 from __future__ import annotations
@@ -14,7 +13,14 @@ from dataclasses import dataclass
 
 import click
 
-from chaosblink.recording.chart_results import DO_VALUES_MATTER, WILL_IT_FAIL_OVER, WILL_IT_START, ChartResult, Problem
+from chaosblink.recording.chart_results import (
+    DO_VALUES_MATTER,
+    WILL_IT_FAIL_OVER,
+    WILL_IT_START,
+    WILL_IT_UPGRADE,
+    ChartResult,
+    Problem,
+)
 from chaosblink.recording.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
 from chaosblink.report.readiness import COLOURS, ConformanceReport, printable, wrapped
 from chaosblink.report.wording import counted
@@ -25,6 +31,7 @@ _ANSWERS = {
     WILL_IT_START: "It will not start.",
     WILL_IT_FAIL_OVER: "One failure can cause an outage or lose data.",
     DO_VALUES_MATTER: "Some values do nothing.",
+    WILL_IT_UPGRADE: "The upgrade will fail, interrupt the service or lose data.",
 }
 _NOTHING_BROKEN = "Reading found no broken rule."
 _MOST_SHOWN = 30
@@ -41,6 +48,8 @@ class ChartReading(ConformanceReport):
     """The chart's name and version; for manifests, those of the charts that they come from, if they show any."""
     values_from: tuple[str, ...] = ()
     """The user's values files, and `--set` if that was used."""
+    upgrade_from: str = ""
+    """The earlier version with which it was compared, as the user has named it."""
     is_rendered: bool = False
     """Whether the user has given manifests instead of a chart."""
     first_answers_were_shown: bool = False
@@ -59,7 +68,8 @@ class ChartReading(ConformanceReport):
         if self.is_rendered:
             return f"from {source}"
         values = f"values from {', '.join(self.values_from)}" if self.values_from else "its default values"
-        return f"from {source}, with {values}"
+        upgrade = f", as an upgrade from {self.upgrade_from}" if self.upgrade_from else ""
+        return f"from {source}, with {values}{upgrade}"
 
     @property
     def status(self) -> str:
@@ -91,7 +101,8 @@ class ChartReading(ConformanceReport):
             finding = "A part of it could not be read, and may hold an obstacle."
         else:
             where = " in the parts that it examined" if self.unexamined else ""
-            finding = " ".join(self._reasons_against_pass().values()) or f"Reading found no obstacle{where}."
+            obstacle = "new obstacle" if self.upgrade_from else "obstacle"
+            finding = " ".join(self._reasons_against_pass().values()) or f"Reading found no {obstacle}{where}."
         command = f"{self.test_run} {self.proof}".strip()
         return f"{finding} Only a real kill proves a failover: `{command}`."
 
@@ -105,8 +116,11 @@ class ChartReading(ConformanceReport):
     def text(self) -> str:
         """Return the output for the terminal. The verdict comes first, or last if the first answers were shown."""
         if self.first_answers_were_shown:
-            findings = self._findings(DO_VALUES_MATTER) or [_NOTHING_BROKEN]
-            paragraphs = [*findings, *self._left_open(), self._verdict_paragraph()]
+            paragraphs = self._findings(DO_VALUES_MATTER) or [_NOTHING_BROKEN]
+            if any(each.question == WILL_IT_UPGRADE for each in self.results):
+                paragraphs.append(click.style(WILL_IT_UPGRADE, bold=True))
+                paragraphs += self._findings(WILL_IT_UPGRADE) or [_NOTHING_BROKEN]
+            paragraphs += [*self._left_open(), self._verdict_paragraph()]
         else:
             paragraphs = [wrapped(f"{self.heading} {self.origin}") + "\n" + self._verdict_paragraph()]
             for question in _ANSWERS:
@@ -135,7 +149,7 @@ class ChartReading(ConformanceReport):
         yield from self._closing_paragraphs()
 
     def stored(self) -> dict[str, object]:
-        return super().stored() | {"chart": self.name, "expected": self.expected}
+        return super().stored() | {"chart": self.name, "upgrade_from": self.upgrade_from, "expected": self.expected}
 
     def _reasons_against_pass(self) -> dict[str, str]:
         """Return why the chart does not pass although no rule objects: too little was examined."""

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.conformance.charts.built_in_kinds import is_add_on
-from chaosblink.conformance.charts.objects import mapping_at, mappings_at, merged, text_at
+from chaosblink.conformance.charts.objects import mapping_at, mappings_at, merged, sub_chart_keys, text_at
 from chaosblink.system.yaml_files import kubernetes_documents
 
 _WANTED = re.compile(r"(^|/)(Chart\.yaml|values\.yaml|values\.schema\.json|templates/.*|charts/[^/]*\.tgz)$")
@@ -121,6 +121,13 @@ class ChartFiles:
         aliases = {text_at(one, "alias"): text_at(one, "name") for one in self.dependencies if text_at(one, "alias")}
         return charts | {alias: charts[name] for alias, name in aliases.items() if name in charts}
 
+    def chart_of(self, source: str) -> ChartFiles:
+        """Return the chart or sub-chart that has a template, such as `shop/charts/db/templates/service.yaml`."""
+        chart = self
+        for key in sub_chart_keys(source):
+            chart = chart.children.get(key) or ChartFiles({}, f"{chart.folder}charts/{key}/", is_packed=True)
+        return chart
+
     def inherited(self) -> dict[str, Any]:
         """Return the defaults of its sub-charts, each under its key."""
         return {key: merged(chart.inherited(), chart.data("values.yaml")) for key, chart in self.children.items()}
@@ -130,6 +137,11 @@ class ChartFiles:
         conditions = [path for one in self.dependencies for path in text_at(one, "condition").split(",")]
         below = {(key, *path) for key, chart in self.children.items() for path in chart.switches()}
         return {tuple(path.strip().split(".")) for path in conditions if path} | below
+
+
+def path_within_chart(source: str) -> str:
+    """Return `templates/service.yaml` for `shop/charts/db/templates/service.yaml`."""
+    return "templates/" + source.partition("/templates/")[2]
 
 
 def _files_below(folder: Path) -> list[Path]:

@@ -17,7 +17,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from chaosblink.conformance.charts.chart_files import ChartFiles
+from chaosblink.conformance.charts.chart_files import path_within_chart
 from chaosblink.conformance.charts.helm_errors import TEMPLATE_PATH
 from chaosblink.conformance.charts.objects import Object, as_text, flattened, mapping_at, sub_chart_keys
 from chaosblink.conformance.charts.probing import Key
@@ -43,7 +43,6 @@ class FixLocator:
     def __init__(self, release: Release, renderer: Renderer | None = None) -> None:
         self._release = release
         self._renderer = renderer
-        self._charts: dict[Key, ChartFiles] = {}
 
     @cached_property
     def values(self) -> ValuePlaces | None:
@@ -95,7 +94,7 @@ class FixLocator:
     def _places_in_chart(self, values: ValuePlaces, resource: Object, violation: Violation) -> list[FixPlace]:
         """Return the places of a violation's settings, or else its usual key, or else the object's template."""
         prefix = sub_chart_keys(resource.source)
-        chart = self._chart_of(values, resource.source)
+        chart = values.chart.chart_of(resource.source)
         found = [self._place_of_setting(values, resource, re.compile(one, re.MULTILINE)) for one in violation.settings]
         if places := [place for place in found if place]:
             return places
@@ -165,7 +164,7 @@ class FixLocator:
         self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]
     ) -> Iterator[FixPlace]:
         """Yield each place of a setting in an object's template, except among objects of another kind."""
-        text = self._chart_of(values, resource.source).text(_within_chart(resource.source))
+        text = values.chart.chart_of(resource.source).text(path_within_chart(resource.source))
         for match in setting.finditer(text):
             document = text[: match.start()].rpartition("\n---")[2] + text[match.start() :].partition("\n---")[0]
             kinds_in_document = set(re.findall(r"(?m)^kind: (\w+)", document))
@@ -174,7 +173,7 @@ class FixLocator:
 
     def _places_in_helpers(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> Iterator[FixPlace]:
         """Yield each place of a setting in the named templates of an object's chart."""
-        chart = self._chart_of(values, resource.source)
+        chart = values.chart.chart_of(resource.source)
         for name in (name for name in chart.files if name.startswith("templates/_")):
             for match in setting.finditer(chart.text(name)):
                 yield from self._place_of_match(values, f"{resource.chart}/{name}", match)
@@ -191,21 +190,12 @@ class FixLocator:
             key = _whole_key(source, value[1])
             if values.value_of(key) is not None:  # otherwise a `with` block may have changed what `.Values` means
                 yield values.place_for(key)
-        elif not self._chart_of(values, source).is_packed:
+        elif not values.chart.chart_of(source).is_packed:
             yield self._template_place(values, source, before.count("\n") + 1)
-
-    def _chart_of(self, values: ValuePlaces, source: str) -> ChartFiles:
-        """Return the chart or sub-chart with a template."""
-        if (keys := sub_chart_keys(source)) not in self._charts:
-            chart = values.chart
-            for key in keys:
-                chart = chart.children.get(key) or ChartFiles({}, f"{chart.folder}charts/{key}/", is_packed=True)
-            self._charts[keys] = chart
-        return self._charts[keys]
 
     def _template_place(self, values: ValuePlaces, source: str, line: int = 0) -> FixPlace:
         """Return a template by its path on the disk. Helm's own path has aliases instead of folders."""
-        path = Path(values.source, self._chart_of(values, source).folder, _within_chart(source))
+        path = Path(values.source, values.chart.chart_of(source).folder, path_within_chart(source))
         return FixPlace(Edit.TEMPLATE, source if values.chart.is_packed else str(path), line)
 
 
@@ -215,10 +205,6 @@ def _places_in_manifests(resource: Object, with_template: bool) -> Iterator[FixP
         yield FixPlace(Edit.TEMPLATE, resource.source)
     elif not resource.source and resource.file:
         yield FixPlace(Edit.MANIFEST, resource.file, resource.line)
-
-
-def _within_chart(source: str) -> str:
-    return "templates/" + source.partition("/templates/")[2]
 
 
 def _whole_key(source: str, path: str) -> Key:

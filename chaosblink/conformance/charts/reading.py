@@ -1,8 +1,9 @@
 """The entry point of `chaosblink conformance --chart` and `--manifests`: renders, applies all rules, collects results.
 
 The result is a `ChartReading`, which `report` prints. A *release* is the model of the rendered objects that the rules
-examine. A rule's `question` is its heading: whether the release starts, whether it fails over, or whether its values
-have an effect. Everywhere, `off` maps the rules that the user has turned off to the reasons.
+examine. A rule's `question` is its heading: whether the release starts, whether it fails over, whether its values
+have an effect, or whether it can be upgraded. Everywhere, `off` maps the rules that the user has turned off to the
+reasons. A rule's result is None if it has found nothing to examine.
 """
 
 from __future__ import annotations
@@ -48,17 +49,135 @@ from chaosblink.conformance.charts.rules import (
     leader_kill_experiment,
     product_modules,
 )
+from chaosblink.conformance.charts.upgrade import field_rule, loss_rules
+from chaosblink.conformance.charts.upgrade.baseline import (
+    Baseline,
+    apply_upgrade_rules,
+    may_regenerate_secrets,
+    render_baseline,
+    renders_as_upgrade,
+)
 from chaosblink.conformance.charts.value_places import SET_OPTION, ValuePlaces
 from chaosblink.conformance.charts.values import ValueSearch
 from chaosblink.conformance.rule_catalog import rules_of
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.recording.chart_results import WILL_IT_START, ChartResult
+from chaosblink.recording.chart_results import (
+    DO_VALUES_MATTER,
+    WILL_IT_FAIL_OVER,
+    WILL_IT_START,
+    WILL_IT_UPGRADE,
+    ChartResult,
+)
 from chaosblink.recording.rule_results import FAIL, RuleResult
 from chaosblink.report.chart_reading import ChartReading
 from chaosblink.system import schemas
 from chaosblink.system.yaml_files import read_yaml
+
+FindingsByRule = Mapping[str, Sequence[str]]
+
+
+def read_chart(
+    chart: Chart,
+    off: Mapping[str, str] | None = None,
+    with_values: bool = True,
+    show_first_answers: Callable[[str], None] | None = None,
+    upgrade_from: str = "",
+) -> ChartReading:
+    """Render a chart and judge it. With `upgrade_from`, findings that this earlier version has too do not count.
+
+    The question about values takes many renders. Before these, `show_first_answers` gets the text for the first two.
+    A template that fails is a finding. PlatformError means that the input is bad, or the chart out of reach.
+    """
+    off = off or {}
+    with _private_renderer(chart) as (blank, renderer):
+        baseline = render_baseline(upgrade_from, renderer) if upgrade_from else None
+        old = _findings(_apply_object_rules(baseline.release, off)) if baseline else {}
+        reading, release, locator = _judge_objects(replace(blank, upgrade_from=upgrade_from), renderer, off, old=old)
+        if not release:
+            return reading
+        results: list[RuleResult | None] = list(reading.results)
+        if with_values:
+            if show_first_answers and value_rules.unread.name not in off:
+                show_first_answers(reading.first_answers())
+                reading = replace(reading, first_answers_were_shown=True)
+            results += _apply_value_rules(renderer, release, locator.values, off, baseline)
+        if not baseline and locator.values and may_regenerate_secrets(locator.values.chart, release):
+            baseline = Baseline(renderer, release)  # so try an upgrade to the same version
+        if baseline:
+            results += apply_upgrade_rules(_rules_for(WILL_IT_UPGRADE), baseline, renderer, off, locator.places)
+        return _completed(reading, results, release)
+
+
+@contextmanager
+def opened(
+    chart: Chart, off: Mapping[str, str], beside: Sequence[objects.Object] = ()
+) -> Iterator[tuple[ChartReading, Renderer, ChartRelease | None]]:
+    """Judge a chart's objects. Yield the reading, the renderer, and the release unless the render has failed.
+
+    Within the block, the renderer's private copies exist, so the caller can install exactly what was judged. `beside`
+    are objects that the caller applies before the chart. They can only remove obstacles to its start.
+    """
+    with _private_renderer(chart) as (blank, renderer):
+        reading, release, _ = _judge_objects(blank, renderer, off, beside)
+        yield reading, renderer, release
+
+
+@contextmanager
+def _private_renderer(chart: Chart) -> Iterator[tuple[ChartReading, Renderer]]:
+    """Yield a reading that has no results yet, and a renderer whose copies are deleted after the block."""
+    blank = _empty_reading(without_secrets(chart.source), without_secrets(_options(chart)))
+    with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
+        renderer = Renderer(chart, Path(folder))
+        yield replace(blank, name=_name_of(renderer), values_from=_values_from(chart)), renderer
+
+
+def _judge_objects(
+    blank: ChartReading,
+    renderer: Renderer,
+    off: Mapping[str, str],
+    beside: Sequence[objects.Object] = (),
+    old: FindingsByRule | None = None,
+) -> tuple[ChartReading, ChartRelease | None, FixLocator]:
+    """Answer the first two questions. Also return the release, and the locator, which knows where each value is set."""
+    try:
+        manifests = documents.parse(renderer.render(), f"the render of {blank.source}")
+    except RenderError as error:
+        locator = FixLocator(ChartRelease([]), renderer)
+        failure = _renders.apply(Renders(errors=[str(error)]), {}, locator.of_render_error)
+        return _completed(blank, [failure]), None, locator
+    if not manifests.objects:
+        raise PlatformError(f"{blank.source} renders no object; check its values")
+    release = _release_of(manifests.objects, renderer.chart.namespace)
+    locator = FixLocator(release, renderer)
+    results = _apply_object_rules(release, off, locator.places, old)
+    if beside:
+        # An obstacle to the start gets the result that it has together with those objects.
+        with_those = _release_of([*manifests.objects, *beside], renderer.chart.namespace)
+        together = _apply_object_rules(with_those, off, locator.places)
+        results = [both if _is_obstacle(alone) else alone for alone, both in zip(results, together, strict=True)]
+    renders = Renders()
+    renders.add_success(renderer)
+    results = [_renders.apply(renders, {}), _is_all_read.apply(manifests, off), *results]
+    return _completed(blank, results, release), release, locator
+
+
+def _is_obstacle(result: ChartResult | None) -> bool:
+    """Return whether a result says that the chart will not start."""
+    return result is not None and (result.question, result.status) == (WILL_IT_START, FAIL)
+
+
+def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | None = None) -> ChartReading:
+    """Judge the manifests in a file, a folder, or with `-` the standard input, with the charts that they declare."""
+    off = off or {}
+    blank = _empty_reading(objects.STANDARD_INPUT if source == "-" else source, shlex.join(["--manifests", source]))
+    manifests, renders = render_declared_charts(manifest_files.read(source), namespace)
+    release = _release_of(manifests.objects, namespace)
+    blank = replace(blank, name=", ".join(_charts_behind(release)), is_rendered=True)
+    results = [_renders.apply(renders, {}), _is_all_read.apply(manifests, off)]
+    results += _apply_object_rules(release, off, FixLocator(release).places)
+    return _completed(blank, results, release)
 
 
 @chart_rule(
@@ -92,98 +211,15 @@ def _is_all_read(manifests: Manifests) -> ChartFindings:
 
 def every_rule() -> list[ChartRule]:
     """Return the rules in the order of their questions."""
-    return [_renders, _is_all_read, *_object_rules(), value_rules.unread, value_rules.unread_addresses]
+    about_objects = [_renders, _is_all_read, *_rules_for(WILL_IT_START, WILL_IT_FAIL_OVER)]
+    return [*about_objects, *_rules_for(DO_VALUES_MATTER), renders_as_upgrade, *_rules_for(WILL_IT_UPGRADE)]
 
 
-def _object_rules() -> list[ChartRule]:
-    """Return the rules that need only the objects: first those about the start, then those about a failover."""
-    modules = start_rules, *product_modules(), failover_rules, network_policy_rule
+def _rules_for(*questions: str) -> list[ChartRule]:
+    """Return the rules for some questions, apart from those about the render itself."""
+    modules = start_rules, field_rule, loss_rules, *product_modules(), failover_rules, network_policy_rule, value_rules
     by_name = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
-    return sorted(by_name.values(), key=lambda rule: rule.question != WILL_IT_START)
-
-
-def read_chart(
-    chart: Chart,
-    off: Mapping[str, str] | None = None,
-    with_values: bool = True,
-    show_first_answers: Callable[[str], None] | None = None,
-) -> ChartReading:
-    """Render a chart and judge it.
-
-    The question about values takes many renders. Before these, `show_first_answers` gets the text for the other two.
-    A template that fails is a finding. PlatformError means that the input is bad, or the chart out of reach.
-    """
-    off = off or {}
-    with _judged(chart, off, beside=()) as (reading, renderer, release, locator):
-        if not release or not with_values:
-            return reading
-        if show_first_answers and value_rules.unread.name not in off:
-            show_first_answers(reading.first_answers())
-            reading = replace(reading, first_answers_were_shown=True)
-        value_results = _apply_value_rules(renderer, release, locator.values, off)
-        return _completed(reading, [*reading.results, *value_results], release)
-
-
-@contextmanager
-def opened(
-    chart: Chart, off: Mapping[str, str], beside: Sequence[objects.Object] = ()
-) -> Iterator[tuple[ChartReading, Renderer, ChartRelease | None]]:
-    """Judge a chart's objects. Yield the reading, the renderer, and the release unless the render has failed.
-
-    Within the block, the renderer's private copies exist, so the caller can install exactly what was judged. `beside`
-    are objects that the caller applies before the chart. They can only remove obstacles to its start.
-    """
-    with _judged(chart, off, beside) as (reading, renderer, release, _):
-        yield reading, renderer, release
-
-
-@contextmanager
-def _judged(
-    chart: Chart, off: Mapping[str, str], beside: Sequence[objects.Object]
-) -> Iterator[tuple[ChartReading, Renderer, ChartRelease | None, FixLocator]]:
-    """Like `opened`, but also yield the locator, which has already read the chart's values."""
-    blank = _empty_reading(without_secrets(chart.source), without_secrets(_options(chart)))
-    with tempfile.TemporaryDirectory(prefix="chaosblink-chart-") as folder:
-        renderer = Renderer(chart, Path(folder))
-        blank = replace(blank, name=_name_of(renderer), values_from=_values_from(chart))
-        try:
-            manifests = documents.parse(renderer.render(), f"the render of {blank.source}")
-        except RenderError as error:
-            locator = FixLocator(ChartRelease([]), renderer)
-            failure = _renders.apply(Renders(errors=[str(error)]), {}, locator.of_render_error)
-            yield _completed(blank, [failure]), renderer, None, locator
-            return
-        if not manifests.objects:
-            raise PlatformError(f"{blank.source} renders no object; check its values")
-        release = _release_of(manifests.objects, chart.namespace)
-        locator = FixLocator(release, renderer)
-        results = _apply_object_rules(release, off, locator.places)
-        if beside:
-            # An obstacle to the start gets the result that it has together with those objects.
-            with_those = _release_of([*manifests.objects, *beside], chart.namespace)
-            together = _apply_object_rules(with_those, off, locator.places)
-            results = [both if _is_obstacle(alone) else alone for alone, both in zip(results, together, strict=True)]
-        renders = Renders()
-        renders.add_success(renderer)
-        results = [_renders.apply(renders, {}), _is_all_read.apply(manifests, off), *results]
-        yield _completed(blank, results, release), renderer, release, locator
-
-
-def _is_obstacle(result: ChartResult | None) -> bool:
-    """Return whether a result says that the chart will not start."""
-    return result is not None and (result.question, result.status) == (WILL_IT_START, FAIL)
-
-
-def read_manifests(source: str, namespace: str = "", off: Mapping[str, str] | None = None) -> ChartReading:
-    """Judge the manifests in a file, a folder, or with `-` the standard input, with the charts that they declare."""
-    off = off or {}
-    blank = _empty_reading(objects.STANDARD_INPUT if source == "-" else source, shlex.join(["--manifests", source]))
-    manifests, renders = render_declared_charts(manifest_files.read(source), namespace)
-    release = _release_of(manifests.objects, namespace)
-    blank = replace(blank, name=", ".join(_charts_behind(release)), is_rendered=True)
-    results = [_renders.apply(renders, {}), _is_all_read.apply(manifests, off)]
-    results += _apply_object_rules(release, off, FixLocator(release).places)
-    return _completed(blank, results, release)
+    return [rule for question in questions for rule in by_name.values() if rule.question == question]
 
 
 def _name_of(renderer: Renderer) -> str:
@@ -228,13 +264,26 @@ def rules_off(file: Path) -> dict[str, str]:
 
 
 def _apply_value_rules(
-    renderer: Renderer, release: ChartRelease, places: ValuePlaces | None, off: Mapping[str, str]
+    renderer: Renderer,
+    release: ChartRelease,
+    places: ValuePlaces | None,
+    off: Mapping[str, str],
+    baseline: Baseline | None = None,
 ) -> list[ChartResult | None]:
     """Apply both rules about values. Turning off the first turns off both, so that no further render is needed."""
     if reason := off.get(value_rules.unread.name):
         off = {value_rules.unread_addresses.name: reason, **off}
-    subject = None if reason else ValueSearch(renderer, release, places or ValuePlaces(renderer))
-    return [rule.apply(subject, off) for rule in (value_rules.unread, value_rules.unread_addresses)]
+    search = None if reason else ValueSearch(renderer, release, places or ValuePlaces(renderer))
+    rules = _rules_for(DO_VALUES_MATTER)
+    results = [rule.apply(search, off) for rule in rules]
+    if not (baseline and _findings(results)):  # the same search in the earlier version would take as long again
+        return results
+    old = _findings(_apply_value_rules(baseline.renderer, baseline.release, None, off))
+    return [rule.apply(search, off, old=old.get(rule.name, ())) for rule in rules]
+
+
+def _findings(results: Sequence[ChartResult | None]) -> FindingsByRule:
+    return {result.rule: result.findings for result in results if result and result.findings}
 
 
 def _release_of(rendered: list[objects.Object], namespace: str) -> ChartRelease:
@@ -248,10 +297,11 @@ def _release_of(rendered: list[objects.Object], namespace: str) -> ChartRelease:
 
 
 def _apply_object_rules(
-    release: ChartRelease, off: Mapping[str, str], locate: Locate | None = None
+    release: ChartRelease, off: Mapping[str, str], locate: Locate | None = None, old: FindingsByRule | None = None
 ) -> list[ChartResult | None]:
-    """Apply every rule that needs only the objects. A result is None if its rule has found nothing to examine."""
-    return [rule.apply(release, off, locate) for rule in _object_rules()]
+    """Apply every rule that needs only the objects. The `old` findings do not count."""
+    rules = _rules_for(WILL_IT_START, WILL_IT_FAIL_OVER)
+    return [rule.apply(release, off, locate, (old or {}).get(rule.name, ())) for rule in rules]
 
 
 def _options(chart: Chart) -> str:

@@ -124,8 +124,7 @@ class Renderer:
         return self._pull()
 
     def _pull(self, *options: str) -> Path:
-        pulled = self._folder / "pulled"
-        pulled.mkdir()
+        pulled = self.new_folder("pulled")
         options += f"--destination={pulled}", f"--version={self.chart.chart_version}"
         self._run_or_raise("check the chart's name and version", "pull", *options, "--", self.chart.source)
         return next(pulled.glob("*.tgz"))
@@ -148,6 +147,24 @@ class Renderer:
                 self.assumed_apis = apis
                 return done.stdout
         raise self._failure(done.stderr)
+
+    def render_upgrade(self, chart: Path) -> str:
+        """Return the manifests of another copy of the chart as `helm upgrade` renders them; RenderError if it fails."""
+        done = self._template("--is-upgrade", *self._set_options(), chart=chart)
+        if done.returncode:
+            raise self._failure(done.stderr)
+        return done.stdout
+
+    def has_lookup_in_values(self) -> bool:
+        """Return whether a value is a template that calls `lookup`."""
+        chart = ChartFiles.read(self.path)
+        values = [chart.inherited(), chart.data("values.yaml"), self.values_of_files, self._set_options()]
+        return bool(re.search(r"\{\{[^}]*\blookup\b", str(values)))
+
+    def new_folder(self, name: str) -> Path:
+        """Create a private folder that lasts as long as this renderer's copies."""
+        (folder := self._folder / name).mkdir()
+        return folder
 
     def archive(self) -> bytes:
         """Return the chart as Helm packages it: without ignored files, and with its sub-charts unpacked."""
@@ -201,11 +218,14 @@ class Renderer:
     def _set_options(self) -> list[str]:
         return [f"--set={one}" for one in self.chart.settings] + [f"--set-string={one}" for one in self.chart.strings]
 
-    def _template(self, *more: str, stdin: str = "", more_apis: Sequence[str] = ()) -> Result:
+    def _template(
+        self, *more: str, stdin: str = "", more_apis: Sequence[str] = (), chart: Path | None = None
+    ) -> Result:
         # Without a cluster, Helm knows the built-in API groups, but not their kinds.
         apis = ",".join([*built_in_kinds.WITH_API_VERSIONS, *self.assumed_apis, *more_apis])
         where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES_VERSION}", f"--api-versions={apis}"
-        words = [*where, *self._schema_options, *self._values_options, *more, "--", self.chart.release, str(self.path)]
+        words = [*where, *self._schema_options, *self._values_options, *more]
+        words += ["--", self.chart.release, str(chart or self.path)]
         # Helm ends within a second, and collects garbage for a fifth of that time unless its heap may grow fivefold.
         return self._run("template", *words, stdin=stdin, GOGC="400")
 

@@ -11,8 +11,8 @@ A product registers a module under the entry point `chaosblink.chart_rules`. Tha
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from types import ModuleType
 from typing import Any, NamedTuple
@@ -71,7 +71,9 @@ class Expected(NamedTuple):
 
 HOLDS = None
 """What a rule yields for each thing that it has examined. A rule that yields nothing is left out of the output."""
-ChartFindings = Iterable[Violation | Undecided | Unexamined | Expected | None]
+ChartFinding = Violation | Undecided | Unexamined | Expected | None
+"""`Unexamined` is a note on something that matters but cannot be read. Unlike `Undecided`, it allows a pass."""
+ChartFindings = Iterable[ChartFinding]
 
 
 @dataclass(frozen=True)
@@ -88,6 +90,8 @@ class ChartSupport:
     """The ports on which servers of a kind talk to each other, if those are not the clients'."""
     need_a_majority: tuple[str, ...] = ()
     """The kinds of server that vote, and so need more than half of their pods."""
+    lasting_secrets: Mapping[str, str] = field(default_factory=dict)
+    """For each kind of server, a pattern for the variables with secrets that its stored data depends on."""
     images: tuple[str, ...] = ()
     """Patterns for its images. A workload with such an image counts as not read unless it is recognized as a server."""
 
@@ -155,50 +159,68 @@ class ChartRule:
     settings: tuple[str, ...] = ()
     usual_key: str = ""
 
-    def apply(self, subject: Any, off: Mapping[str, str], locate: Locate | None = None) -> ChartResult | None:
-        """Return its result, or None if it has nothing to look at. `off` has the reasons for rules that are off."""
-        component = self.name.partition("-")[0]
-        head = self.name, component, self.question, self.title
+    def apply(
+        self, subject: Any, off: Mapping[str, str], locate: Locate | None = None, old: Collection[str] = ()
+    ) -> ChartResult | None:
+        """Check a subject, which is usually a `ChartRelease`. Return None if it has nothing for this rule.
+
+        `off` has the user's reason for each `RULE` or `RULE/NAME` that does not count. `old` has the findings of this
+        rule in an earlier version of the chart, which do not count either.
+        """
         if self.name in off:
-            return ChartResult(*head, OFF, off[self.name])
+            return self._bare_result(OFF, off[self.name])
         try:
-            yielded = list(self.check(subject))
+            yielded = [self._unless_accepted(one, off) for one in self.check(subject)]
         except (AttributeError, LookupError, TypeError, ValueError) as error:  # its message could quote a secret
-            return ChartResult(*head, UNKNOWN, f"an object has a form that we do not expect ({type(error).__name__})")
-        yielded = [self._unless_accepted(one, off) if isinstance(one, Violation) else one for one in yielded]
+            return self._bare_result(UNKNOWN, f"an object has a form that we do not expect ({type(error).__name__})")
+        if not yielded:
+            return None
+        known = set(map(_without_place, old))
         violations = [one for one in yielded if isinstance(one, Violation)]
-        unknown = _distinct(one.why for one in yielded if isinstance(one, Undecided))
+        new = [violation for violation in violations if _without_place(violation.why) not in known]
+        still_there = _distinct(violation.why for violation in violations if _without_place(violation.why) in known)
+        result = self._result(new, yielded, locate)
+        if still_there and result.status == PASS:  # the rule does not hold, but it must not fail the upgrade
+            return replace(result, status=OFF, why=f"the earlier version breaks it too: {'; '.join(still_there)}")
+        notes = tuple(f"a finding that the earlier version has too ({why})" for why in still_there)
+        return replace(result, unexamined=result.unexamined + notes)
+
+    def _bare_result(self, status: str, why: str) -> ChartResult:
+        component = self.name.partition("-")[0]
+        return ChartResult(self.name, component, self.question, self.title, status, why)
+
+    def _result(self, violations: list[Violation], yielded: list[ChartFinding], locate: Locate | None) -> ChartResult:
+        """Sum up the violations that count, and the notes among all that the rule has `yielded`."""
+        undecided = _distinct(one.why for one in yielded if isinstance(one, Undecided))
         findings = _distinct(violation.why for violation in violations)
-        values: HelmValues = {}
+        status = FAIL if violations else NOT_CHECKED if undecided else PASS
+        repair: HelmValues = {}
         for violation in violations:
-            values = merged(values, violation.values or {})
-        leader_kills = (
-            leader_kill_experiment(violation.proof_kills) for violation in violations if violation.proof_kills
-        )
-        result = ChartResult(
-            *head,
-            status=FAIL if violations else NOT_CHECKED if unknown else PASS,
-            why="; ".join(findings or unknown),
+            repair = merged(repair, violation.values or {})
+        leader_kills = (leader_kill_experiment(one.proof_kills) for one in violations if one.proof_kills)
+        return replace(
+            self._bare_result(status, "; ".join(findings or undecided)),
             effect=self.effect if violations else "",
             fix="; ".join(_distinct(violation.fix or self.fix for violation in violations)),
             experiment=self.experiment or next(filter(None, leader_kills), ""),
             findings=findings,
-            has_gaps=bool(unknown),
+            has_gaps=bool(undecided),
             unexamined=_distinct(one.what for one in yielded if isinstance(one, Unexamined)),
             expected=_distinct(one.what for one in yielded if isinstance(one, Expected)),
-            snippet=_snippet(values) if values else "",
+            snippet=_snippet(repair) if repair else "",
             problems=tuple(dict.fromkeys(self._problem(violation, locate) for violation in violations)),
         )
-        return result if yielded else None
 
-    def _unless_accepted(self, violation: Violation, off: Mapping[str, str]) -> Violation | Unexamined:
-        """Return only a note if `off` has `RULE/NAME` for an object or a value's key that the violation names."""
+    def _unless_accepted(self, finding: ChartFinding, off: Mapping[str, str]) -> ChartFinding:
+        """Return only a note if `off` has `RULE/NAME` for an object or a value's key that the finding names."""
+        if not isinstance(finding, Violation | Undecided):
+            return finding
         for entry, reason in off.items():
             rule, _, name = entry.partition("/")
             # An object's name follows its kind, and a key follows its place, as in `values.yaml:3: db.size`.
-            if rule == self.name and re.search(rf"(\b[A-Z]\w+|:) {re.escape(name)}(?![\w.-])", violation.why):
+            if rule == self.name and re.search(rf"(\b[A-Z]\w+|:) {re.escape(name)}(?![\w.-])", finding.why):
                 return Unexamined(f"{entry}, which is turned off ({reason})")
-        return violation
+        return finding
 
     def _problem(self, violation: Violation, locate: Locate | None) -> Problem:
         """Return a violation with its places. The rule's own settings go only with the rule's own fix."""
@@ -249,6 +271,11 @@ def workload_names(servers: list[Container]) -> str:
 def product_modules() -> list[ModuleType]:
     """Import the modules of the entry points `chaosblink.chart_rules`, in the order of their names."""
     return [plugins.load("chart_rules", name) for name in sorted(plugins.installed("chart_rules"))]
+
+
+def _without_place(why: str) -> str:
+    """Return a finding without the `values.yaml:3: ` at its beginning, which differs between versions."""
+    return re.sub(r"^.*?:\d+: ", "", why)
 
 
 def _distinct(lines: Iterable[str]) -> tuple[str, ...]:

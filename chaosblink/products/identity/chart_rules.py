@@ -67,7 +67,7 @@ def repairs_for(workload: Workload) -> dict[str, HelmValues]:
     return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
 
 
-CHART_SUPPORT = ChartSupport(repairs=repairs_for)
+CHART_SUPPORT = ChartSupport(repairs=repairs_for, lasting_secrets={"identity": "(ZITADEL_)?MASTERKEY"})
 
 
 @chart_rule(

@@ -29,9 +29,11 @@ from chaosblink.conformance.charts.rules import (
     pod_count,
     workload_names,
 )
+from chaosblink.conformance.charts.upgrade.versions import Upgrade, claims_of
 from chaosblink.products.postgresql import chart_cnpg
 from chaosblink.products.postgresql.chart_repairs import commits_alone_if_needed, is_bitnami_repmgr, repairs_for
-from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER
+from chaosblink.products.postgresql.chart_upgrade import check_major_version
+from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_UPGRADE
 
 KILL_EXPERIMENT, ISOLATE_EXPERIMENT = "postgresql-primary-kill", "postgresql-primary-isolate"
 """The experiments that would prove a violation on a real cluster."""
@@ -45,6 +47,7 @@ CHART_SUPPORT = ChartSupport(
     address_patterns={"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
     repairs=repairs_for,
     objects_of_operator=chart_cnpg.objects_of_operator,
+    lasting_secrets={"postgresql": r"(POSTGRES(QL)?|PATRONI|REPMGR)(_POSTGRES|_SUPERUSER|_REPLICATION)?_PASSWORD"},
     images=("postgres(ql)?", "postgis", "pgvector", "timescaledb(-ha)?"),
 )
 
@@ -296,3 +299,18 @@ def service(release: ChartRelease) -> ChartFindings:
                 if workload.replicas == 1
                 else HOLDS
             )
+
+
+@chart_rule(
+    "postgresql-major",
+    WILL_IT_UPGRADE,
+    "PostgreSQL keeps the major version of its data",
+    effect="PostgreSQL does not start on the data of another major version",
+    fix="keep the major version, or first convert the data with `pg_upgrade` or a dump",
+    usual_key="image.tag",
+)
+def major(upgrade: Upgrade) -> ChartFindings:
+    for old in upgrade.before.servers_of_kind("postgresql"):
+        new = upgrade.successor(old)
+        if new and claims_of(old.workload) & claims_of(new.workload):
+            yield check_major_version(old, new)

@@ -1,0 +1,152 @@
+"""The chart rules that predict what an upgrade loses: secrets, volumes, or the service while pods are replaced.
+
+Each rule compares the objects `before` an upgrade with those `after` it. It yields `HOLDS` (None) for a thing that it
+has examined, a `Violation` for a problem, and `Undecided` if the manifests do not tell. A violation's `settings` are
+patterns that locate its cause in the chart. A *server* is a container that runs a product that we know.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts.container_settings import Value
+from chaosblink.conformance.charts.leaders import has_peers
+from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, text_at
+from chaosblink.conformance.charts.references import SECRET, content_of
+from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.rules import (
+    HOLDS,
+    ChartFindings,
+    Undecided,
+    Violation,
+    chart_rule,
+    whole_name_pattern,
+)
+from chaosblink.conformance.charts.upgrade.versions import Upgrade, claims_of
+from chaosblink.recording.chart_results import WILL_IT_UPGRADE
+
+_SALTED_HASH = re.compile(r"\$2[aby]\$\d\d\$")
+"""The output of bcrypt, which differs each time for the same password."""
+
+
+@chart_rule(
+    "upgrade-secrets",
+    WILL_IT_UPGRADE,
+    "The upgrade keeps the passwords and keys",
+    effect="the stored data and the running pods keep the old one, so logins fail or the data cannot be decrypted",
+    fix="keep the installed value with `lookup`, or take it from a Secret outside the chart",
+)
+def secrets(upgrade: Upgrade) -> ChartFindings:
+    regenerated = set()
+    for secret, key in _regenerated_keys(upgrade):
+        origin = f"the key {key} of the {secret}"
+        regenerated.add(origin)
+        text = content_of(secret)[key]
+        if "-----BEGIN " in text:  # charts often renew a certificate with its authority, which may be harmless
+            yield Unexamined(f"whether the pods accept the certificates and keys that the {secret} gets anew")
+        elif upgrade.asks_cluster_in_values:
+            yield Undecided(f"{origin} is generated again, unless a `lookup` in the values keeps it")
+        elif not _SALTED_HASH.search(text):
+            yield Violation(f"{origin} is generated again", at_fault=secret, settings=(whole_name_pattern(key),))
+    yield HOLDS
+    for server, old, new in _lasting_secrets(upgrade):
+        if new.origin in regenerated or (old.text is not None and old.text == new.text):
+            continue
+        if old.text is not None and new.text is not None:
+            fix = "keep the earlier value; a password must first be changed in the server itself"
+            yield Violation(f"{new.origin} changes, but {server} has set up its data with the earlier one", fix)
+        elif old != new:
+            yield Undecided(f"{server} took a secret from {old.origin}, and {new.origin} may hold another")
+
+
+def _regenerated_keys(upgrade: Upgrade) -> Iterator[tuple[Object, str]]:
+    """Yield each key of a Secret that the upgrade changes, and that a second try changes to yet another value."""
+    for old, new in upgrade.kept_objects():
+        if new.kind != SECRET:
+            continue
+        earlier = content_of(old)
+        for key, text in content_of(new).items():
+            if earlier.get(key, text) != text:
+                again = upgrade.after_second_try.find(SECRET, new.namespace, new.name)
+                if again and content_of(again).get(key) != text:
+                    yield new, key
+
+
+def _lasting_secrets(upgrade: Upgrade) -> Iterator[tuple[Container, Value, Value]]:
+    """Yield a server with the old and the new value of each secret with which it has set up its data."""
+    patterns = {kind: names for product in upgrade.after.products for kind, names in product.lasting_secrets.items()}
+    for old in upgrade.before.servers:
+        if old.server_kind in patterns and (new := upgrade.successor(old)):
+            earlier, later = (_secrets_of(server, patterns[old.server_kind]) for server in (old, new))
+            yield from ((new, earlier[name], later[name]) for name in earlier if name in later)
+
+
+def _secrets_of(server: Container, pattern: str) -> dict[str, Value]:
+    """Return the variables whose names match. For `NAME_FILE`, the result has the content of that file as `NAME`."""
+    found = {}
+    for variable, value in server.variables.items():
+        name = variable.removesuffix("_FILE")
+        if re.fullmatch(pattern, name):
+            path = value.text or ""
+            found[name] = value if name == variable else server.files.get(path, Value(None, f"the file {path}"))
+    return found
+
+
+@chart_rule(
+    "upgrade-volumes",
+    WILL_IT_UPGRADE,
+    "The pods keep their volumes",
+    effect="that data is deleted or left behind, and new pods start empty",
+    fix="keep the earlier names of the claim, its template and its StatefulSet, or move the data first",
+)
+def volumes(upgrade: Upgrade) -> ChartFindings:
+    for old in upgrade.before.objects:
+        is_deleted = not old.hooks and not upgrade.after.find(old.kind, old.namespace, old.name)
+        is_protected = old.annotations.get("helm.sh/resource-policy") == "keep"
+        if old.kind in ("PersistentVolumeClaim", "Namespace") and is_deleted and not is_protected:
+            fix = "keep its name, or first release a version that gives it `helm.sh/resource-policy: keep`"
+            yield Violation(f"Helm deletes the {old}, which the chart no longer has", fix)
+    still_used = {claim for workload in upgrade.after.workloads for claim in claims_of(workload)}
+    for workload in upgrade.before.workloads:
+        if workload.replicas and not workload.is_job:
+            for claim in sorted(claims_of(workload)):
+                yield HOLDS if claim in still_used else Violation(f"no pod mounts the claim {claim.name} of {workload}")
+
+
+@chart_rule(
+    "upgrade-rollout",
+    WILL_IT_UPGRADE,
+    "Some servers keep running while the others are replaced",
+    effect="the service is down until the first new pod is ready",
+    fix="use the strategy `RollingUpdate`, with a `maxUnavailable` below the number of pods",
+    settings=("Recreate|maxUnavailable:",),
+)
+def rollout(upgrade: Upgrade) -> ChartFindings:
+    for old in upgrade.before.servers:
+        new = upgrade.successor(old)
+        # A StatefulSet replaces one pod at a time, and a store's only server cannot run beside its successor.
+        least_pods = 2 if has_peers(old.server_kind) else 1
+        if new and old.workload.object.kind == "Deployment" and old.workload.replicas >= least_pods:
+            yield _check_replacement(old.workload, new)
+
+
+def _check_replacement(old: Workload, server: Container) -> Violation | Unexamined | None:
+    new = server.workload
+    if str(old) != str(new):
+        why = f"{new} replaces {old}, whose pods Helm deletes without waiting for the new ones"
+        return Violation(why, "keep the earlier name, or remove the old one in a later release")
+    if mapping_at(old.object.spec, "template") == mapping_at(new.object.spec, "template"):
+        return HOLDS
+    if text_at(new.object.spec, "strategy", "type") == "Recreate" or _most_unavailable(new) >= new.replicas > 0:
+        return Violation(f"all pods of {new} are replaced at once")
+    waits_for_pods = {"readinessProbe", "startupProbe"} & server.spec.keys() or new.object.spec.get("minReadySeconds")
+    return HOLDS if waits_for_pods else Unexamined(f"whether the new pods of {new}, which have no probe, serve in time")
+
+
+def _most_unavailable(deployment: Workload) -> int:
+    """Return how many pods a rolling update may stop at once. Kubernetes rounds a share down."""
+    limits = mapping_at(deployment.object.spec, "strategy", "rollingUpdate")
+    share = re.fullmatch("([0-9]{1,3})%", text_at(limits, "maxUnavailable") or "25%")
+    return deployment.replicas * int(share[1]) // 100 if share else int_at(limits, "maxUnavailable")

@@ -1,0 +1,84 @@
+"""Models one `helm upgrade`: the objects in the cluster before it and after it. The rules about upgrades ask this."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+from typing import NamedTuple
+
+from chaosblink.conformance.charts import documents
+from chaosblink.conformance.charts.objects import Object, mappings_at, text_at
+from chaosblink.conformance.charts.release import CUSTOM_RESOURCE_KEY, Container, Workload
+from chaosblink.conformance.charts.renderer import Renderer
+from chaosblink.conformance.charts.rules import ChartRelease
+from chaosblink.conformance.charts.upgrade.installed_lookup import chart_that_finds
+from chaosblink.system.state import write_private
+
+_HOOKS_OF_AN_UPGRADE = {"pre-upgrade", "post-upgrade"}
+
+
+class Claim(NamedTuple):
+    """A PersistentVolumeClaim. That of the first pod stands for all that come from one template."""
+
+    namespace: str
+    name: str
+
+
+class Upgrade:
+    """An upgrade of the release `before` to the chart of a renderer. RenderError if the chart refuses it."""
+
+    def __init__(self, before: ChartRelease, renderer: Renderer) -> None:
+        self.before = before
+        self._renderer = renderer
+        self._chart = renderer.new_folder("upgrade") / "chart.tgz"
+        installed = [one for one in before.objects if text_at(one.data, "apiVersion")]  # not those that we made up
+        write_private(self._chart, chart_that_finds(installed, renderer.archive()))
+        self._left_alone = [one for one in installed if not _is_applied(one)]
+        self.after = self._render()
+
+    @cached_property
+    def after_second_try(self) -> ChartRelease:
+        """The same upgrade, rendered again. Whatever differs from `after` is random."""
+        return self._render()
+
+    def _render(self) -> ChartRelease:
+        rendered = documents.parse(self._renderer.render_upgrade(self._chart), "the upgrade's render").objects
+        return ChartRelease([*self._left_alone, *filter(_is_applied, rendered)], self._renderer.chart.namespace)
+
+    @cached_property
+    def asks_cluster_in_values(self) -> bool:
+        """Whether a value calls `lookup` through `tpl`. Such a call finds nothing in our render."""
+        return self._renderer.has_lookup_in_values()
+
+    def kept_objects(self) -> Iterator[tuple[Object, Object]]:
+        """Yield the old and the new form of each object that both versions have."""
+        for new in self.after.objects:
+            old = self.before.find(new.kind, new.namespace, new.name)
+            if old and CUSTOM_RESOURCE_KEY not in old.data and CUSTOM_RESOURCE_KEY not in new.data:
+                yield old, new
+
+    def successor(self, old: Container) -> Container | None:
+        """Return the new form of a server: the one of its kind with its name or its claims, or else the only one."""
+        candidates = self.after.servers_of_kind(old.server_kind)
+        for new in candidates:
+            has_same_name = (new.workload.namespace, new.workload.name) == (old.workload.namespace, old.workload.name)
+            if has_same_name or claims_of(new.workload) & claims_of(old.workload):
+                return new
+        is_the_only_one = len(candidates) == len(self.before.servers_of_kind(old.server_kind)) == 1
+        return candidates[0] if is_the_only_one else None
+
+
+def _is_applied(resource: Object) -> bool:
+    """Return whether an upgrade applies an object. It leaves the hooks of other events as they are."""
+    return not resource.hooks or bool(resource.hooks & _HOOKS_OF_AN_UPGRADE)
+
+
+def claims_of(workload: Workload) -> set[Claim]:
+    """Return the claims on which a workload's pods keep data."""
+    if workload.custom_resource:  # the pods of an operator, which names their claims after the custom resource
+        return {Claim(workload.namespace, f"{workload.name}-1")}
+    mounted = {text_at(mount, "name") for container in workload.containers for mount in container.mounts.values()}
+    templates = {text_at(one, "metadata", "name") for one in mappings_at(workload.object.spec, "volumeClaimTemplates")}
+    names = {f"{template}-{workload.name}-0" for template in templates & mounted}
+    names |= {text_at(workload.volumes, volume, "persistentVolumeClaim", "claimName") for volume in mounted}
+    return {Claim(workload.namespace, name) for name in names if name}

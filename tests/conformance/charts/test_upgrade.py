@@ -1,0 +1,167 @@
+"""`--upgrade-from` names what an upgrade breaks or loses, and fails only for new findings."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from chaosblink.conformance.charts.helm_program import find_or_fetch_helm
+
+pytestmark = pytest.mark.usefixtures("has_helm")
+Changes = dict[str, str]
+SOUND = Path(__file__).with_name("sound.yaml").read_text().replace("patroni:4", "patroni:4-pg16")
+KEY, LOGIN, CLAIM = '"0123456789abcdef0123456789abcdef"', "  replicas: 2 # ZITADEL", "{metadata: {name: pgdata}}"
+RANDOM = {KEY: "{{ randAlphaNum 32 }}"}
+KEPT = '{{ with (lookup "v1" "Secret" $.Release.Namespace (print "ke" "ys")).data -}} {{ b64dec .master }}'
+LOOKED_UP = {KEY: KEPT + " {{- else }}{{ randAlphaNum 32 }}{{ end }}"}
+NEW_LOGIN = {"zitadel:4": "zitadel:5"}
+ORDINARY_JOB = {", annotations: {helm.sh/hook: post-install}": ""}
+
+
+def added(manifest: str) -> Changes:
+    return {"apiVersion: v1\nkind: List": f"{manifest}\n---\napiVersion: v1\nkind: List"}
+
+
+def claim(name: str, size: str) -> Changes:
+    fields = f"metadata: {{name: {name}}}, spec: {{resources: {{requests: {{storage: {size}}}}}}}"
+    return added(f"{{apiVersion: v1, kind: PersistentVolumeClaim, {fields}}}")
+
+
+def strategy(text: str) -> Changes:
+    return {LOGIN: f"{LOGIN}\n  strategy: {text}"}
+
+
+def db_password(text: str) -> Changes:
+    port = "ports: [{containerPort: 5432}]"
+    return {port: f"{port}\n          env: [{{name: PATRONI_SUPERUSER_PASSWORD, value: {text}}}]"}
+
+
+def chart(folder: Path, changes: Changes) -> Path:
+    manifests = SOUND
+    for old, new in changes.items():
+        assert old in manifests
+        manifests = manifests.replace(old, new)
+    (folder / "templates").mkdir(parents=True, exist_ok=True)
+    (folder / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n")
+    (folder / "templates/all.yaml").write_text(manifests)
+    return folder
+
+
+@pytest.fixture
+def upgrade(ask, tmp_path: Path):
+    def compare(before: Changes, after: Changes, *options: object):
+        earlier, later = chart(tmp_path / "old", before), chart(tmp_path / "new", after)
+        return ask("--chart", later, "--upgrade-from", earlier, *options)
+
+    return compare
+
+
+HARMFUL: list[tuple[str, str, Changes, Changes]] = [
+    ("upgrade-secrets", "the key master of the Secret keys is generated again", RANDOM, RANDOM),
+    ("upgrade-secrets", "the key master of the Secret keys changes", {}, {KEY: "canary" + "x" * 26}),
+    ("upgrade-secrets", "PATRONI_SUPERUSER_PASSWORD changes", db_password("canary1"), db_password("canary2")),
+    ("upgrade-volumes", "claim pgdata-db-0 of StatefulSet db", {}, {"{name: db}\nspec": "{name: pg}\nspec"}),
+    ("upgrade-volumes", "deletes the PersistentVolumeClaim a", claim("a", "1Gi"), claim("b", "1Gi")),
+    ("upgrade-fields", "requests.storage", claim("a", "1Gi"), claim("a", "1G")),
+    ("upgrade-fields", "volumeClaimTemplates", {}, {CLAIM: "{metadata: {name: pgdata, labels: {chart: two}}}"}),
+    (
+        "upgrade-fields",
+        "login changes `spec.selector`",
+        {},
+        {LOGIN: LOGIN + "\n  selector: {matchLabels: {app: login}}"},
+    ),
+    ("upgrade-fields", "clusterIP", {}, {"{selector: {app: cache}, ": "{clusterIP: None, selector: {app: cache}, "}),
+    ("upgrade-fields", "Job migrate", ORDINARY_JOB, ORDINARY_JOB | {"app:1": "app:2"}),
+    ("upgrade-rollout", "at once", {}, NEW_LOGIN | strategy("{type: Recreate}")),
+    ("upgrade-rollout", "at once", {}, NEW_LOGIN | strategy("{rollingUpdate: {maxUnavailable: 100%}}")),
+    ("upgrade-rollout", "replaces Deployment login", {}, {"{name: login}\nspec": "{name: id}\nspec"}),
+    ("upgrade-render", "no way", {}, {"# Redis": '{{ if .Release.IsUpgrade }}{{ fail "no way" }}{{ end }}'}),
+    ("postgresql-major", "from PostgreSQL 16 to 17", {}, {"-pg16": "-pg17"}),
+    ("vault-quorum", "two voters", {"3 # Sentinel": "2"}, {"3 # Sentinel": "2", "3 # Vault": "2"}),
+]
+NAMED_BY_REVISION = ORDINARY_JOB | {"name: migrate": "name: 'migrate-{{ .Release.Revision }}'"}
+INSTALLED_ONCE = RANDOM | {"{name: keys},": "{name: keys, annotations: {helm.sh/hook: pre-install}},"}
+HARMLESS: list[tuple[Changes, Changes]] = [
+    ({}, NEW_LOGIN | {"4-pg16": "5-pg16", "app:1": "app:2", "other: b": "other: c"}),
+    (RANDOM, LOOKED_UP),
+    (INSTALLED_ONCE, INSTALLED_ONCE),
+    (claim("a", "1Gi"), claim("a", "2000Mi")),
+    ({}, {CLAIM: "{kind: PersistentVolumeClaim, metadata: {name: pgdata}, spec: {volumeMode: Filesystem}}"}),
+    ({}, strategy("{type: Recreate}")),
+    (NAMED_BY_REVISION, NAMED_BY_REVISION | {"app:1": "app:2"}),
+    ({"3 # Vault": "2"}, {"3 # Vault": "2"}),
+]
+
+
+@pytest.mark.parametrize(("rule", "words", "before", "after"), HARMFUL, ids=[one[1] for one in HARMFUL])
+def test_a_harmful_upgrade_breaks_one_rule(upgrade, rule: str, words: str, before: Changes, after: Changes) -> None:
+    answer = upgrade(before, after)
+    assert (answer.code, list(answer.broken)) == (1, [rule])
+    assert words in answer.broken[rule]["why"]
+    assert f"✗ {rule}" in answer.text
+    assert "canary" not in answer.text + "".join(file.read_text() for file in answer.folder.iterdir())
+
+
+@pytest.mark.parametrize(("before", "after"), HARMLESS)
+def test_a_harmless_upgrade_is_clean(upgrade, before: Changes, after: Changes) -> None:
+    answer = upgrade(before, after)
+    assert answer.code == 0, answer.text
+
+
+@pytest.mark.parametrize("after", [{"4-pg16": "5"}, {"{name: keys, key: master}": "{name: outside, key: master}"}])
+def test_a_change_that_cannot_be_judged_does_not_pass(upgrade, after: Changes) -> None:
+    assert upgrade({}, after).stored["verdict"] == "INCONCLUSIVE"
+
+
+def test_one_finding_can_be_accepted(upgrade, tmp_path: Path) -> None:
+    (off := tmp_path / "off.yaml").write_text(
+        "rules_off: {postgresql-major/db: We convert it, upgrade-secrets/login: It is a copy}"
+    )
+    assert upgrade({}, {"-pg16": "-pg17", "keys, key: master": "outside, key: master"}, "--rules-off", off).code == 0
+
+
+def test_a_random_master_key_is_found_without_an_earlier_version(ask, tmp_path: Path) -> None:
+    assert list(ask("--chart", chart(tmp_path / "new", RANDOM)).broken) == ["upgrade-secrets"]
+    assert ask("--chart", chart(tmp_path / "new", LOOKED_UP)).code == 0
+
+
+def test_only_a_value_that_has_lost_its_effect_fails(upgrade, tmp_path: Path) -> None:
+    (values := tmp_path / "values.yaml").write_text("never: 1\nvoters: 3\n")
+    why = upgrade({"3 # Vault": "{{ .Values.voters }}"}, {}, "-f", values).broken["values-unread"]["why"]
+    assert ("voters" in why, "never" in why) == (True, False)
+
+
+def test_lookup_works_in_a_packed_sub_chart_of_an_archive(ask, tmp_path: Path) -> None:
+    (outer := tmp_path / "outer").mkdir()
+    (outer / "Chart.yaml").write_text("apiVersion: v2\nname: outer\nversion: 1.0.0\n")
+    inner = chart(tmp_path / "inner", LOOKED_UP)
+    subprocess.run([find_or_fetch_helm(), "package", inner, "-d", outer / "charts"], check=True)
+    subprocess.run(["tar", "czf", "outer.tgz", "outer"], cwd=tmp_path, check=True)
+    assert ask("--chart", tmp_path / "outer.tgz", "--upgrade-from", tmp_path / "outer.tgz").code == 0
+
+
+def test_a_revision_has_its_own_values_and_the_repository_stays_as_it_is(ask, tmp_path: Path) -> None:
+    clone = tmp_path / "clone"
+    shop = chart(clone / "shop", {"-pg16": "-pg{{ .Values.major }}"})
+    (values := clone / "production.yaml").write_text("major: 16\n")
+    (clone / ".gitattributes").write_text("production.yaml export-ignore\n")
+    git = ["git", "-C", clone, "-c", "user.name=a", "-c", "user.email=a@example.test"]
+    for words in (["init", "--quiet"], ["add", "."], ["commit", "--quiet", "-m", "One"], ["tag", "v1"]):
+        subprocess.run([*git, *words], check=True)
+    values.write_text("major: 17\n")
+    (later := clone / "later.yaml").write_text("major: 18\n")
+    before = {file: file.read_bytes() for file in clone.rglob("*") if file.is_file()}
+
+    answer = ask("--chart", shop, "-f", values, "-f", later, "--upgrade-from", "v1")
+    assert "from PostgreSQL 16 to 18" in answer.broken["postgresql-major"]["why"]
+    assert any("later.yaml" in note for note in answer.stored["not_examined"])
+    assert answer.stored["upgrade_from"] == "v1"
+    assert before == {file: file.read_bytes() for file in clone.rglob("*") if file.is_file()}
+    for unknown in ("v2", "--output=x", ""):
+        refusal = ask("--chart", shop, f"--upgrade-from={unknown}")
+        assert (refusal.code, refusal.text.count("\n"), refusal.stored) == (2, 0, {})
+
+
+def test_an_earlier_version_that_does_not_render_is_bad_input(upgrade) -> None:
+    answer = upgrade({"# Redis": "{{ fail 1 }}"}, {})
+    assert (answer.code, "that version does not render" in answer.text) == (2, True)
