@@ -38,6 +38,8 @@ _OPTION = re.compile(r"""(?:(\w[\w-]{0,30}) -h|(?<!\S)--([\w.-]{1,80})) ["']?([^
 """`tool -h value` or `--option value`."""
 _NO_HOSTS = ("localhost", "true", "false", "yes", "no", "on", "off", "none", "null", "auto")
 """Single words that are no Service."""
+_END_OF_PREFIX = "\0"
+"""One key may occur in several files and options. So it gets a unique prefix that ends with this, and is not shown."""
 
 
 @dataclass(frozen=True)
@@ -147,7 +149,6 @@ def find_in_settings(
 
     `patterns_by_kind` recognize each kind of server in a URL's scheme, a key or a host's name.
     """
-    kind_by_port = {port: kind for kind, signs in known_signs().items() for port in signs.ports}
     for key, value in settings.items():
         if _NAMES_ITSELF.search(key):
             continue
@@ -155,16 +156,11 @@ def find_in_settings(
             for match in filter(None, map(_HOST.fullmatch, hosts)):
                 host = match[1]
                 port = int(match[2] or _port_beside(key, settings))
-                # The host's own name is the weakest hint, and counts only without a scheme and a port.
-                hints = scheme, key, "" if scheme or port else host
-                hinted = (
-                    kind for hint in hints for kind, pattern in patterns_by_kind.items() if re.search(pattern, hint)
-                )
-                kind = kind_by_port.get(port) or next(hinted, "")
+                kind = _guess_kind(scheme, key, host, port, patterns_by_kind)
                 is_a_destination = scheme or kind or _NAMES_A_HOST.search(key)
                 if is_a_destination and (target := _resolve_host(host, release, home)):
                     yield Address(
-                        key=key.partition("\0")[2] or key,  # without the prefix from `_settings`
+                        key=key.partition(_END_OF_PREFIX)[2] or key,
                         service=target.service,
                         namespace=target.namespace,
                         pod=target.pod,
@@ -173,6 +169,19 @@ def find_in_settings(
                         scheme=scheme,
                         is_alone=len(hosts) == 1,
                     )
+
+
+def _guess_kind(scheme: str, key: str, host: str, port: int, patterns_by_kind: Mapping[str, str]) -> str:
+    """Return the kind of server that an address suggests: by its port, or else its scheme, or else its key."""
+    kind_by_port = {known: kind for kind, signs in known_signs().items() for known in signs.ports}
+    if port in kind_by_port:
+        return kind_by_port[port]
+    # The host's own name is the weakest hint, and counts only without a scheme and a port.
+    for hint in (scheme, key) if scheme or port else (key, host):
+        for kind, pattern in patterns_by_kind.items():
+            if re.search(pattern, hint):
+                return kind
+    return ""
 
 
 def _port_beside(host_key: str, settings: dict[str, str]) -> int:
@@ -186,17 +195,19 @@ def _port_beside(host_key: str, settings: dict[str, str]) -> int:
 
 
 def _host_lists(key: str, value: str) -> list[tuple[str, list[str]]]:
-    """Return the scheme and the hosts of each address. Nothing before an `@` counts, because it may be a password."""
+    """Return the scheme and the hosts of each address in a value: a URL, a connection string, or a list of hosts."""
     if urls := _URL.findall(value):
+        # Nothing before an `@` counts, because it may be a password.
         return [(scheme, re.split("[/?#]", rest.rpartition("@")[2])[0].split(",")) for scheme, rest in urls]
-    if re.search(r"(?i)pass|secret|token|key$", key):
+    if re.search(r"(?i)pass|secret|token|key$", key):  # a secret must never be shown as a host
         return []
-    if hosts := re.findall(r"(?i)(?:^|[\s;])host='?([^\s;']+)", value):  # as in `host=a,b port=5432 dbname=shop`
-        port = "".join(re.findall(r"(?i)(?:^|[\s;])port=([0-9]+)", value)[:1])
+    if listed := re.search(r"(?i)(?:^|[\s;])host='?([^\s;']+)", value):  # as in `host=a,b port=5432 dbname=shop`
+        port = re.search(r"(?i)(?:^|[\s;])port=([0-9]+)", value)
         scheme = "libpq" if re.search(r"\b(dbname|sslmode)=", value) else ""
-        return [(scheme, [f"{one}:{port}" if port and ":" not in one else one for one in hosts[0].split(",")])]
-    hosts = [one for one in re.split(r"[,\s]+", value.strip()) if one]
-    return [("", hosts)] if _NAMES_A_HOST.search(key) or all(":" in one for one in hosts) else []
+        return [(scheme, [f"{host}:{port[1]}" if port and ":" not in host else host for host in listed[1].split(",")])]
+    words = [word for word in re.split(r"[,\s]+", value.strip()) if word]
+    are_hosts = _NAMES_A_HOST.search(key) or all(":" in word for word in words)
+    return [("", words)] if are_hosts else []
 
 
 class _HostInCluster(NamedTuple):
@@ -222,16 +233,13 @@ def _resolve_host(host: str, release: Release, home: str) -> _HostInCluster | No
 
 
 def _settings(container: Container) -> Iterator[tuple[str, str]]:
-    """Yield a container's settings as keys and values.
-
-    One key may occur in several places. So it gets a unique prefix that ends in a zero byte, which is not shown.
-    """
+    """Yield the keys and values in a container's variables, its command, and its files other than scripts."""
     yield from ((name, value.text) for name, value in container.variables.items() if value.text)
     command = " ".join(container.command_line)
     for index, (tool, option, value) in enumerate(_OPTION.findall(command)):
-        yield f"{index}\0{option or f'{tool} --host'}", value
+        yield f"{index}{_END_OF_PREFIX}{option or f'{tool} --host'}", value
     for index, url in enumerate(_URL.finditer(command)):
-        yield f"{index}\0its command", url[0]
+        yield f"{index}{_END_OF_PREFIX}its command", url[0]
     yield from _settings_in_lines("", command)
     for path, value in container.files.items():
         file = PurePosixPath(path)
@@ -248,7 +256,8 @@ def _settings_in_file(name: str, content: str) -> Iterator[tuple[str, str]]:
         for _, data in kubernetes_documents(content, name):
             for path, value in flattened(data):
                 parts = value if isinstance(value, list) else [value]
-                yield f"{name}\0{'.'.join(path)}", ",".join(as_text(one) for one in parts if isinstance(one, str | int))
+                joined = ",".join(as_text(one) for one in parts if isinstance(one, str | int))
+                yield f"{name}{_END_OF_PREFIX}{'.'.join(path)}", joined
 
 
 def _settings_in_lines(name: str, content: str) -> Iterator[tuple[str, str]]:
@@ -256,4 +265,4 @@ def _settings_in_lines(name: str, content: str) -> Iterator[tuple[str, str]]:
     without_comments = re.sub(r"(?m)^[ \t]*(#|//|;).*$", "", content)
     for index, (key, value) in enumerate(_SETTING.findall(without_comments)):
         if not value.startswith("//") and (_NAMES_A_HOST.search(key) or "://" in value):
-            yield f"{name}{index}\0{key}", value
+            yield f"{name}{index}{_END_OF_PREFIX}{key}", value

@@ -6,7 +6,7 @@ mislead, so only a single match counts; with several or none, the answer is the 
 
 A `Key` is the path of a value, such as `("db", "replicaCount")`. An object's `source` is its template, such as
 `shop/charts/db/templates/service.yaml`. `ValuePlaces` knows where each value is set. A *packed* chart is an archive,
-which the user cannot edit.
+which the user cannot edit. A `FixPlace` is a file with a line or a key, and its `Edit` says what to do there.
 """
 
 from __future__ import annotations
@@ -99,6 +99,7 @@ class FixLocator:
         if places := [place for place in found if place]:
             return places
         usual = tuple(violation.usual_key.split("."))
+        # The usual key is that of a well-known chart, so it counts only if this chart declares its first two names.
         fits_this_chart = len(usual) > 1 and usual[1] in mapping_at(chart.data("values.yaml"), usual[0])
         if fits_this_chart:
             return [values.place_for((*prefix, *usual))]
@@ -110,34 +111,31 @@ class FixLocator:
     def _place_of_setting(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> FixPlace | None:
         """Return the one value or line of a template from which an object gets a setting.
 
-        We try three searches in turn, and take the first that has exactly one result: values whose text holds the
-        setting, templates that write it, and values whose key is its name.
+        We try three searches in turn, and take the first that has exactly one result. For the setting `fsync`:
+
+        1. a value whose text holds it, such as `config: "fsync = off"`;
+        2. a template that writes it, such as `fsync = {{ .Values.sync }}`;
+        3. a value whose key is its name, such as `parameters: {fsync: off}`, which a template copies whole.
         """
-        prefix = sub_chart_keys(resource.source)
-        holders = self._with_its_configuration(resource)
         rendered = "\n".join(self._texts_of(resource))
-        candidates = {
-            key: value
-            for key, value in values.effective_by_key.items()
-            if (key[: len(prefix)] == prefix or key[0] == "global") and key[-1] not in _NO_SETTINGS
-        }
-        by_content = {
-            values.place_for_part_of(key)
-            for key, value in candidates.items()
-            if setting.search("\n".join(_texts(value))) and _is_within(value, rendered)
-        }
-        by_name = {  # a mapping that a template copies whole, such as annotations
-            values.place_for(key)
-            for key, value in candidates.items()
-            if setting.search(f"{key[-1]}: ") and re.search(_assignment(key[-1], value), rendered)
-        }
-        in_templates = {place for holder in holders for place in self._places_in_template(values, holder, setting)}
-        in_templates = in_templates or set(self._places_in_helpers(values, resource, setting))
-        with_keys = {place for place in in_templates if place.key}
-        for places in (by_content, with_keys or in_templates, by_name):
+        by_content = set()
+        by_name = set()
+        for key, value in _values_for(resource, values):
+            if setting.search("\n".join(_texts(value))) and _is_within(value, rendered):
+                by_content.add(values.place_for_part_of(key))
+            if setting.search(f"{key[-1]}: ") and re.search(_assignment(key[-1], value), rendered):
+                by_name.add(values.place_for(key))
+        for places in (by_content, self._places_in_templates(values, resource, setting), by_name):
             if len(places) == 1:
                 return places.pop()
         return None
+
+    def _places_in_templates(self, values: ValuePlaces, resource: Object, setting: re.Pattern[str]) -> set[FixPlace]:
+        """Search the templates of an object and its configuration, or else the helpers. Values win over lines."""
+        holders = self._with_its_configuration(resource)
+        places = {place for holder in holders for place in self._places_in_template(values, holder, setting)}
+        places = places or set(self._places_in_helpers(values, resource, setting))
+        return {place for place in places if place.key} or places
 
     def _with_its_configuration(self, resource: Object) -> list[Object]:
         """Return an object, and for a workload also the ConfigMaps and Secrets that it uses."""
@@ -197,6 +195,14 @@ class FixLocator:
         """Return a template by its path on the disk. Helm's own path has aliases instead of folders."""
         path = Path(values.source, values.chart.chart_of(source).folder, path_within_chart(source))
         return FixPlace(Edit.TEMPLATE, source if values.chart.is_packed else str(path), line)
+
+
+def _values_for(resource: Object, values: ValuePlaces) -> Iterator[tuple[Key, Any]]:
+    """Yield the values that an object's templates can read: those of its sub-chart, and the global ones."""
+    prefix = sub_chart_keys(resource.source)
+    for key, value in values.effective_by_key.items():
+        if (key[: len(prefix)] == prefix or key[0] == "global") and key[-1] not in _NO_SETTINGS:
+            yield key, value
 
 
 def _places_in_manifests(resource: Object, with_template: bool) -> Iterator[FixPlace]:

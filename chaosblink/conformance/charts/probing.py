@@ -6,7 +6,7 @@ A render takes time, and a chart may have hundreds of values. So many values are
 - Each changed text or number carries a unique *mark*. A value whose mark shows in the render has an effect.
 - Only the values that are still undecided are split into smaller groups, and tried again.
 
-The rule about unused values (`values.py`) is the caller.
+The rule about unused values (`values.py`) is the caller. A key is a value's path, such as `("db", "replicaCount")`.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import takewhile
 from typing import Any, NamedTuple
@@ -93,9 +93,9 @@ class Prober:
         return bool(apis) and not self._is_unchanged(self._renderer.render_with_values(self._given, apis))
 
     def _marks_in(self, manifests: str | None) -> set[str]:
-        """Return the marks that prove an effect.
+        """Return the marks in a render, each of which proves that its value has an effect.
 
-        None does if the number of objects has changed: then another value's change may have turned on their template.
+        They prove nothing if the number of objects has changed: another value may then have turned on their template.
         """
         if not manifests or manifests.split("\n").count("---") != self._object_count:
             return set()
@@ -113,6 +113,7 @@ class Prober:
                 if self._is_unchanged(manifests):
                     ineffective.update(group)
                 elif len(group) > 1:
+                    # A key whose mark shows has an effect. Try the others again, or in parts if no mark shows.
                     shown = self._marks_in(manifests)
                     undecided = [key for key in group if _mark_of(changes[key]) not in shown]
                     if len(undecided) == len(group):
@@ -124,26 +125,31 @@ class Prober:
     def find_effective_together(self, changes: Changes) -> set[Key]:
         """Return the keys whose changes have no effect alone, but together, as in a template's `or`.
 
-        Changes are accumulated for as long as the render stays the same. That finds only the last one of such a set, so
-        the search repeats with the known ones first, until it finds no more.
+        For `or .Values.a .Values.b`, deleting `a` changes nothing, and deleting `b` as well does. That shows only `b`.
+        So the search repeats with `b` first, which shows `a`, until it finds no more.
         """
         effective: list[Key] = []
         while True:
-            accumulated: dict[Key, Any] = {}
-            known_before = len(effective)
-            waiting = [[key] for key in reversed(effective)] + [[key for key in changes if key not in effective]]
-            while waiting:
-                group = waiting.pop(0)
-                tried = accumulated | {key: changes[key] for key in group}
-                may_render = self.renders < MOST_RENDERS  # at the limit, every remaining key counts as effective
-                if not group or (may_render and self._is_unchanged(self._render_each([tried])[0])):
-                    accumulated = tried
-                elif len(group) > 1:
-                    waiting = split(group) + waiting
-                elif group[0] not in effective:
-                    effective += group
-            if len(effective) == known_before:
+            known_first = [[key] for key in reversed(effective)] + [[key for key in changes if key not in effective]]
+            found = [key for key in self._keys_that_tip(changes, known_first) if key not in effective]
+            if not found:
                 return set(effective)
+            effective += found
+
+    def _keys_that_tip(self, changes: Changes, groups: list[list[Key]]) -> Iterator[Key]:
+        """Add up the groups' changes while the render stays the same, and yield each key that would alter it."""
+        accumulated: dict[Key, Any] = {}
+        waiting = [group for group in groups if group]
+        while waiting:
+            group = waiting.pop(0)
+            tried = accumulated | {key: changes[key] for key in group}
+            may_render = self.renders < MOST_RENDERS  # at the limit, every remaining key counts as effective
+            if may_render and self._is_unchanged(self._render_each([tried])[0]):
+                accumulated = tried
+            elif len(group) > 1:
+                waiting = split(group) + waiting
+            else:
+                yield group[0]
 
 
 def split(keys: list[Key]) -> list[list[Key]]:

@@ -2,6 +2,9 @@
 
 A `Release` has all objects. Each Deployment, StatefulSet or Job is a `Workload`, which has `Container`s. A container
 knows its variables and files as far as the manifests hold them. It is a *server* if it runs a product that we know.
+
+The functions `..._at` follow a path of keys, and return an empty value if it is missing. An object's `chart` is the
+folder of the chart or sub-chart whose template has made it.
 """
 
 from __future__ import annotations
@@ -77,10 +80,11 @@ class Release:
 
     def _assign_namespaces(self, namespace: str) -> None:
         """Give each object a default namespace: the given one, or else the one that most objects of its chart name."""
-        named: dict[str, Counter[str]] = defaultdict(Counter)
-        for resource in (resource for resource in self.objects if resource.written_namespace):
-            named[resource.outermost_chart][resource.written_namespace] += 1
-        usual = {release: counts.most_common(1)[0][0] for release, counts in named.items()}
+        counts_by_chart: dict[str, Counter[str]] = defaultdict(Counter)
+        for resource in self.objects:
+            if resource.written_namespace:
+                counts_by_chart[resource.outermost_chart][resource.written_namespace] += 1
+        usual = {chart: counts.most_common(1)[0][0] for chart, counts in counts_by_chart.items()}
         for resource in self.objects:
             resource.default_namespace = namespace or usual.get(resource.outermost_chart, "default")
 
@@ -224,19 +228,28 @@ class Workload:
     def may_be_selected_by(self, selector: dict[str, Any], with_role: bool = False) -> bool:
         """Return whether a selector can select one of its pods, once they have their numbers and roles.
 
-        Outside a Service, a plain `role` usually tells applications apart, so it counts only `with_role`.
+        Running pods have more labels than their template. Kubernetes adds some, such as the pod's name, and a server or
+        its operator adds a role, such as `vault-active: "true"`. We assume that a pod gets each such label that the
+        selector wants. Outside a Service, the label `role` usually tells applications apart, so it counts only
+        `with_role`.
         """
-        # Assume that the pod gets each wanted label that can be added later, and then match.
+        wanted = self._labels_wanted_by(selector)
+        added = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
+        # A role label alone would match any pod. So the pod must be a server, or have another of the wanted labels.
+        may_get_a_role = bool(self.server_kinds) or any(key in self.labels for key, _ in wanted)
+        for key, value in wanted:
+            if may_get_a_role and SET_BY_SERVER.search(key) and (with_role or key != "role"):
+                added[key] = value
+        return matches(selector, added | self.labels)
+
+    def _labels_wanted_by(self, selector: dict[str, Any]) -> list[tuple[str, str]]:
+        """Return each key and value that would help a pod to match a selector."""
         wanted = list(texts_at(selector, "matchLabels").items())
         for term in mappings_at(selector, "matchExpressions"):
-            if "Not" not in text_at(term, "operator"):
+            if text_at(term, "operator") not in ("NotIn", "DoesNotExist"):
                 values = list_at(term, "values") or [f"{self.name}-0"]  # for `Exists`, any value will do
                 wanted += [(text_at(term, "key"), as_text(value)) for value in values]
-        # A role label alone would match any pod. So the pod must be a server, or have another of the wanted labels.
-        may_lead = bool(self.server_kinds) or any(key in self.labels for key, _ in wanted)
-        roles = {key: value for key, value in wanted if SET_BY_SERVER.search(key) and (with_role or key != "role")}
-        from_controller = {key: value for key, value in wanted if self._gets_from_controller(key, value)}
-        return matches(selector, (roles if may_lead else {}) | from_controller | self.labels)
+        return wanted
 
     def _gets_from_controller(self, key: str, value: str) -> bool:
         if key == POD_NAME:
@@ -334,6 +347,7 @@ class Container:
         sources = [found for one in mappings_at(self.spec, "envFrom") for found in sources_in(one, "Ref")]
         for path, mount in self.mounts.items():
             for kind, source in mounted_sources(self.workload.volumes.get(text_at(mount, "name"), {})):
+                # A mounted Secret holds settings only if its name says so. Certificates and passwords are none.
                 is_credential = re.search("(?i)tls|ssl|cert|passw|cred|-ca$", f"{path} {source_name(source)}")
                 is_named_config = re.search("(?i)conf|init", f"{PurePosixPath(path).name} {source_name(source)}")
                 if not is_credential and (kind == CONFIG_MAP or is_named_config):

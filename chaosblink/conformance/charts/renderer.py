@@ -244,19 +244,23 @@ class Renderer:
         metadata = kubernetes_documents(read_limited(copy / "Chart.yaml"), "Chart.yaml")[0][1]
         repositories = dict.fromkeys(text_at(each, "repository") for each in mappings_at(metadata, "dependencies"))
         for index, url in enumerate(repositories):
-            relative = url.removeprefix("file://")
-            place = Path(os.path.normpath(copy / relative))
-            if url.startswith("http") and url.rstrip("/") not in own_list.read_text():
+            if url.startswith("http") and url.rstrip("/") not in own_list.read_text():  # Helm builds only from its list
                 self._run_or_raise(advice, "repo", "add", f"chaosblink-{index}", url, **variables)
-            elif url.startswith("file://") and place.is_relative_to(self._folder) and (original / relative).is_dir():
-                shutil.copytree(original / relative, place, ignore=ignore, dirs_exist_ok=True)
+            elif url.startswith("file://"):
+                relative = url.removeprefix("file://")
+                place = Path(os.path.normpath(copy / relative))
+                if place.is_relative_to(self._folder) and (original / relative).is_dir():
+                    shutil.copytree(original / relative, place, ignore=ignore, dirs_exist_ok=True)
         for folder, _, _ in os.walk(self._folder):
             Path(folder).chmod(0o700)  # a read-only chart has a read-only copy
         self._run_or_raise(advice, "dependency", "build", copy, **variables)
         self.path = copy
 
     def _failure(self, errors: str) -> Exception:
-        """Return what to raise for a failed `helm template`. Its message repeats no value."""
+        """Return what to raise for a failed `helm template`. Its message repeats no value.
+
+        A failing template or schema is a finding (RenderError). Anything else is bad input (PlatformError).
+        """
         line = helm_errors.reason(errors)
         if "failed parsing --set" in line:
             return PlatformError("Helm cannot read a --set; write it as in `--set key=value`")

@@ -5,7 +5,8 @@ has examined, and a `Violation` for a problem; its `settings` are patterns that 
 that is missing may also come from outside the chart. Unless the chart was clearly meant to make it, a rule only lists
 it as `Expected`.
 
-`release.servers` are the containers that run a product that we know.
+`release.servers` are the containers that run a product that we know. `release.addresses` has the hosts inside the
+cluster that each workload connects to; the `server_kind` of such an address is the product that it seems to be for.
 """
 
 from __future__ import annotations
@@ -57,18 +58,19 @@ def workloads(release: ChartRelease) -> ChartFindings:
     for kind in dict.fromkeys(container.server_kind for container in release.servers):
         for servers in release.clusters_of_kind(kind):
             if not pod_count(servers):
-                yield Violation(
-                    f"{workload_names(servers)} has zero replicas",
-                    "raise the number of replicas",
-                    settings=(REPLICAS_PATTERN,),
-                )
-    for workload in (container.workload for container in release.servers if container.workload.replicas > 1):
-        has_a_leader = bool(leader_kill_experiment(workload))
-        if has_a_leader and (claim := _shared_claim(workload)):
+                why = f"{workload_names(servers)} has zero replicas"
+                yield Violation(why, "raise the number of replicas", settings=(REPLICAS_PATTERN,))
+    for workload in _replicated(release):
+        is_a_store = bool(leader_kill_experiment(workload))  # only stores have a leader that an experiment can kill
+        if is_a_store and (claim := _shared_claim(workload)):
             why = f"all {workload.replicas} servers of {workload} keep their data on the one claim {claim}"
-            yield Violation(
-                why, "give each server its own claim, with `volumeClaimTemplates`", settings=("claimName:",)
-            )
+            fix = "give each server its own claim, with `volumeClaimTemplates`"
+            yield Violation(why, fix, settings=("claimName:",))
+
+
+def _replicated(release: ChartRelease) -> list[Workload]:
+    """Return the workloads that run several pods of a server."""
+    return list(dict.fromkeys(server.workload for server in release.servers if server.workload.replicas > 1))
 
 
 def _shared_claim(workload: Workload) -> str:
@@ -169,7 +171,11 @@ class _UnusedObjects:
 
 
 def _misnamed_or_misplaced(workload: Workload, missing: Reference, unused: _UnusedObjects) -> Violation | None:
-    """Return a violation if the chart was meant to make a missing object; None if that may come from outside."""
+    """Return a violation if the chart was meant to make a missing object; None if that may come from outside.
+
+    The signs are an unused object of that name in another namespace, an unused one with a similar name, or a ConfigMap
+    that is named after its workload.
+    """
     kind, name, _ = missing
     for other in unused.by_kind_and_name[kind, name]:
         if not any(map(_COPIED.search, other.annotations)):
@@ -204,14 +210,10 @@ def services(release: ChartRelease) -> ChartFindings:
     mistyped = {(address.service, address.namespace) for _, address in used if intended_service(release, address)}
     for workload, address in used:
         yield _judge_address(release, workload, address)
-        if (
-            address.server_kind
-            and not address.find_service(release)
-            and (address.service, address.namespace) not in mistyped
-        ):
+        is_missing = address.server_kind and not address.find_service(release)
+        if is_missing and (address.service, address.namespace) not in mistyped:
             yield Expected(f"the Service {address.service} in {address.namespace}")
-    replicated = dict.fromkeys(container.workload for container in release.servers if container.workload.replicas > 1)
-    for workload in replicated:
+    for workload in _replicated(release):
         name = text_at(workload.object.spec, "serviceName")
         uses_pod_names = name and f".{name}" in workload.containers[0].searchable_text
         if uses_pod_names and not release.find("Service", workload.namespace, name):
@@ -230,11 +232,8 @@ def _judge_address(release: ChartRelease, workload: Workload, address: Address) 
         )
     if not (service := address.find_service(release)):
         return HOLDS
-    if (
-        texts_at(service.spec, "selector")
-        and release.servers_of_kind(address.server_kind)
-        and not release.selected_by(service)
-    ):
+    should_have_pods = texts_at(service.spec, "selector") and release.servers_of_kind(address.server_kind)
+    if should_have_pods and not release.selected_by(service):
         if release.custom_resources:  # an operator may create its pods
             return HOLDS
         why = f"{connects}, which selects no pod"
@@ -260,6 +259,7 @@ def intended_service(release: ChartRelease, address: Address) -> Object | None:
     ):
         return None
     meant = release.service_finder.nearest(address)
+    # An address in another namespace belongs to another release, unless ours has a Service of that very name.
     is_ours = address.namespace in release.namespaces or (meant and meant.name == address.service)
     is_surely_an_address = address.server_kind or address.scheme or address.port
     return meant if is_ours and is_surely_an_address else None
@@ -278,26 +278,25 @@ def hooks(release: ChartRelease) -> ChartFindings:
         if not (workload.is_job and _PRE_INSTALL in workload.object.hooks):
             continue
         yield HOLDS
-        needed = [release.find(kind, workload.namespace, name) for kind, name, _ in workload.references()]
-        needed += [
-            behind.object
-            for address in release.addresses.get(workload, ())
-            if address.server_kind and (service := address.find_service(release))
-            for behind in release.selected_by(service)
-        ]
-        late = [
-            resource
-            for resource in dict.fromkeys(needed)
-            if resource and is_installed_after_hook(resource, workload.object)
-        ]
+        late = [needed for needed in _needed_by(release, workload) if is_installed_after_hook(needed, workload.object)]
         if late:
-            # For the pods of an operator, name its custom resource.
-            names = [
-                f"the {resource.data.get(CUSTOM_RESOURCE_KEY, resource.data)['kind']} {resource.name}"
-                for resource in late
-            ]
-            why = f"the {_PRE_INSTALL} hook {workload} needs {' and '.join(names)}, which Helm installs later"
-            yield Violation(why)
+            names = " and ".join(map(_as_the_user_wrote_it, late))
+            yield Violation(f"the {_PRE_INSTALL} hook {workload} needs {names}, which Helm installs later")
+
+
+def _as_the_user_wrote_it(resource: Object) -> str:
+    """Return words such as "the Secret db". For the pods of an operator, name its custom resource."""
+    written = resource.data.get(CUSTOM_RESOURCE_KEY, resource.data)
+    return f"the {written['kind']} {resource.name}"
+
+
+def _needed_by(release: ChartRelease, workload: Workload) -> list[Object]:
+    """Return the release's objects that a workload's pods refer to, and the servers to which they connect."""
+    needed = [release.find(kind, workload.namespace, name) for kind, name, _ in workload.references()]
+    for address in release.addresses.get(workload, ()):
+        if address.server_kind and (service := address.find_service(release)):
+            needed += [behind.object for behind in release.selected_by(service)]
+    return [resource for resource in dict.fromkeys(needed) if resource]
 
 
 def is_installed_after_hook(needed: Object, hook: Object) -> bool:

@@ -1,19 +1,23 @@
 """The chart rules about Helm values without an effect, which Helm itself ignores in silence.
 
-`ValueSearch` finds them, and these rules put its outcome into words. A key is the path of a value, such as
-`("db", "replicaCount")`.
+`ValueSearch` finds them by changing each value and rendering again, and these rules put its outcome into words. Of its
+properties, `written` has the values that the user asks for, `defaults` those that the charts declare, `ineffective` the
+keys that change nothing, and `nearest` a similar key that does. A key is a path, such as `("db", "replicaCount")`.
+
+A rule yields `HOLDS` (None) to show that it has examined something, and a `Violation` for each problem.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from typing import Any, NamedTuple
 
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import addresses
-from chaosblink.conformance.charts.objects import as_text, mappings_at, text_at
+from chaosblink.conformance.charts.objects import as_text, text_at
 from chaosblink.conformance.charts.probing import MOST_RENDERS, Key
-from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, Undecided, Violation, chart_rule
+from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Undecided, Violation, chart_rule
 from chaosblink.conformance.charts.similar_keys import up_to_mapping
 from chaosblink.conformance.charts.start_rules import intended_service
 from chaosblink.conformance.charts.values import ValueSearch
@@ -26,6 +30,15 @@ _AMOUNT = re.compile(
 """The only `key=value` pairs that a finding shows: switches, sizes and counts, which are no secrets."""
 
 
+class _Mistake(NamedTuple):
+    """One wrong key, which may be a mapping with many values below it."""
+
+    file: str
+    wrong: Key
+    meant: Key
+    """The key that was probably meant; empty if none is similar."""
+
+
 @chart_rule(
     "values-unread",
     DO_VALUES_MATTER,
@@ -36,41 +49,47 @@ _AMOUNT = re.compile(
 )
 def unread(values: ValueSearch) -> ChartFindings:
     yield HOLDS
-    if values.written and not values.prober.is_repeatable:
+    if not values.written:
+        return
+    if not values.prober.is_repeatable:
         yield Undecided("two renders with the same values differ in length, so a value's effect does not show")
-    elif values.written:
-        groups: dict[tuple[str, Key, Key], list[Key]] = {}  # by file, wrong part and what was meant
-        for key in values.ineffective:
-            groups.setdefault((values.places[key].file, *_mistake_in(key, values)), []).append(key)
-        # The mistakes that explain most values come first, and among equals those with a likely key.
-        order = sorted(groups.items(), key=lambda group: (-len(group[1]), not group[0][2]))
-        yield from (Violation(_finding_text(values, old, new, keys)) for (_, old, new), keys in order)
-        yield from (Unexamined(f"the value {'.'.join(key)}, {why}") for key, why in values.excused.items())
-        if untried := values.untried_count:
-            yield Undecided(f"{untried} values were not tried within the limit of {MOST_RENDERS} renders")
-            yield Unexamined(f"the effect of {untried} values")
+        return
+    keys_by_mistake: dict[_Mistake, list[Key]] = {}
+    for key in values.ineffective:
+        keys_by_mistake.setdefault(_mistake_in(key, values), []).append(key)
+    # The mistakes that explain most values come first, and among equals those with a likely key.
+    for mistake in sorted(keys_by_mistake, key=lambda one: (-len(keys_by_mistake[one]), not one.meant)):
+        yield Violation(_finding_text(values, mistake.wrong, mistake.meant, keys_by_mistake[mistake]))
+    yield from (Unexamined(f"the value {'.'.join(key)}, {why}") for key, why in values.excused.items())
+    if untried := values.untried_count:
+        yield Undecided(f"{untried} values were not tried within the limit of {MOST_RENDERS} renders")
+        yield Unexamined(f"the effect of {untried} values")
 
 
-def _mistake_in(key: Key, values: ValueSearch) -> tuple[Key, Key]:
-    """Return the part of a key that is wrong, and what was probably meant, or nothing if no key is near.
+def _mistake_in(key: Key, values: ValueSearch) -> _Mistake:
+    """Return the mistake behind a key without an effect. All values below one misplaced mapping have the same.
 
-    All values below one misplaced mapping get the same pair, so that they are reported as one mistake.
+    If `db.primary.persistence.size` stands for `db.persistence.size`, then `db.primary.persistence` is wrong.
     """
-    if not (new := values.nearest.get(key)):
-        # The wrong part is the shortest beginning of the key below which no value is in use.
-        in_use = [
-            other
-            for other in (*values.defaults, *values.written)
-            if other[0] == key[0] and other not in values.ineffective
-        ]
-        depth = next((n for n in range(1, len(key)) if all(other[:n] != key[:n] for other in in_use)), len(key))
-        return key[:depth], ()
-    means_an_open_mapping = new[-1] != key[-1] and values.defaults[new] in (None, {})
-    if means_an_open_mapping:
-        return up_to_mapping(key, new), new
-    while min(len(key), len(new)) > 2 and key[-2:] == new[-2:]:  # drop their common end, except one name
-        key, new = key[:-1], new[:-1]
-    return key, new
+    file = values.places[key].file
+    if not (meant := values.nearest.get(key)):
+        return _Mistake(file, _unused_beginning(key, values), ())
+    # A mapping without defaults, such as `resources`, takes any keys. So only the way to it can be wrong.
+    if meant[-1] != key[-1] and values.defaults[meant] in (None, {}):
+        return _Mistake(file, up_to_mapping(key, meant), meant)
+    while min(len(key), len(meant)) > 2 and key[-2:] == meant[-2:]:  # drop their common end, except one name
+        key, meant = key[:-1], meant[:-1]
+    return _Mistake(file, key, meant)
+
+
+def _unused_beginning(key: Key, values: ValueSearch) -> Key:
+    """Return the shortest beginning of a key below which no value is in use."""
+    known = (*values.defaults, *values.written)
+    in_use = [other for other in known if other[0] == key[0] and other not in values.ineffective]
+    for depth in range(1, len(key)):
+        if all(other[:depth] != key[:depth] for other in in_use):
+            return key[:depth]
+    return key
 
 
 def _finding_text(values: ValueSearch, old: Key, new: Key, keys: list[Key]) -> str:
@@ -109,17 +128,22 @@ def _differences(values: ValueSearch, old: Key, new: Key, keys: list[Key]) -> It
 )
 def unread_addresses(values: ValueSearch) -> ChartFindings:
     """Check the addresses in values without an effect, so that the user can correct both mistakes at once."""
-    release = values.release
-    ineffective = values.ineffective if values.written and values.prober.is_repeatable else []
-    for key, place, value in ((one, *layer) for one in ineffective for layer in values.layers(one)):
-        # The value is either a list of environment variables, or a single setting.
-        variables = {text_at(one, "name"): text_at(one, "value") for one in mappings_at({"list": value}, "list")}
-        settings = variables or {".".join(key[-3:]): as_text(value)}
-        for address in addresses.find_in_settings(
-            settings, release, release.objects[0].default_namespace, release.address_patterns
-        ):
-            yield HOLDS
-            if meant := intended_service(release, address):
-                count = addresses.count_servers_behind(release, meant, address.server_kind)
-                spread = f", which leads to all {count} servers" if count > 1 else ""
-                yield Violation(f"{place}: there is no Service {address}; the nearest is {meant.name}{spread}")
+    if not (values.written and values.prober.is_repeatable):
+        return
+    for key in values.ineffective:
+        for place, value in values.layers(key):
+            yield from _check_addresses(values.release, place, key, value)
+
+
+def _check_addresses(release: ChartRelease, place: str, key: Key, value: Any) -> ChartFindings:
+    """Check a value that is either a list of environment variables, or a single setting."""
+    entries = value if isinstance(value, list) else []
+    variables = {text_at(entry, "name"): text_at(entry, "value") for entry in entries if isinstance(entry, dict)}
+    settings = variables or {".".join(key[-3:]): as_text(value)}
+    namespace = release.objects[0].default_namespace
+    for address in addresses.find_in_settings(settings, release, namespace, release.address_patterns):
+        yield HOLDS
+        if meant := intended_service(release, address):
+            count = addresses.count_servers_behind(release, meant, address.server_kind)
+            spread = f", which leads to all {count} servers" if count > 1 else ""
+            yield Violation(f"{place}: there is no Service {address}; the nearest is {meant.name}{spread}")

@@ -6,7 +6,9 @@
 2. `ineffective` changes each of them and renders the chart again (`probing.py`).
 3. `nearest` finds the key that was probably meant (`similar_keys.py`), and proves that this one has an effect.
 
-A key is the path of a value, such as `("db", "replicaCount")`.
+A key is the path of a value, such as `("db", "replicaCount")`. A `Prober` does the renders, up to a limit. It returns
+`NoEffect`: the keys that are `proven` to change nothing, and those left `untried` at the limit. `marked_change` alters
+a value so that it can be recognized in the render.
 """
 
 from __future__ import annotations
@@ -14,7 +16,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from functools import cached_property
-from itertools import pairwise
 from typing import Any
 
 from chaosblink.conformance.charts.objects import as_text, flattened, mapping_at, merged
@@ -36,7 +37,7 @@ _MOST_GUESSES = 3
 class ValueSearch:
     """Searches the values of one chart: the user's, and those that the chart gives its sub-charts.
 
-    Each step runs when its property is first used. A `Prober` does the renders.
+    Each step runs when its property is first used.
     """
 
     def __init__(self, renderer: Renderer, release: ChartRelease, places: ValuePlaces) -> None:
@@ -50,8 +51,10 @@ class ValueSearch:
         self._own = places.own
         """The chart's own values.yaml."""
         self.places = places.by_key
+        """The file and the line that set each key last."""
         self._own_places = places.in_chart
         self.effective = places.effective
+        """The three layers above, merged as Helm does."""
         self.effective_value = places.value_of
         self._words = set(re.findall(r"""[."]([\w-]+)""", self._chart.templates))
         """The names that the templates may use as keys, as in `.Values.name` or `index .Values "name"`."""
@@ -70,7 +73,7 @@ class ValueSearch:
     @cached_property
     def written(self) -> dict[Key, Any]:
         """The values that ask for something: not empty, not a default, and not in a part that is turned off."""
-        switches = self._chart.switches()
+        switches = self._chart.switches()  # the keys with which Helm itself turns sub-charts on and off
         given = dict(flattened(self._given))
         written = {}
         for key, value in flattened(merged(self._own, self._given)):
@@ -78,9 +81,8 @@ class ValueSearch:
                 continue
             is_only_a_default = key not in given and self._is_used_by_own_templates(key[0])
             is_read_by_helm = key in switches or key[0] == "tags"
-            if is_only_a_default or is_read_by_helm or key not in self.places or self.places[key].is_anchor:
-                continue
-            if not self._is_off(key, switches):
+            may_act_elsewhere = key not in self.places or self.places[key].is_anchor  # through a YAML alias
+            if not (is_only_a_default or is_read_by_helm or may_act_elsewhere or self._is_off(key, switches)):
                 written[key] = value
         return written
 
@@ -111,6 +113,7 @@ class ValueSearch:
         deletions = {key: self.defaults.get(key) for key in keys if key in when_changed.proven}
         when_deleted = prober.find_ineffective(deletions, [list(deletions)])
         deletable = {key: value for key, value in deletions.items() if key in when_deleted.proven}
+        # In `or .Values.a .Values.b`, either value can be deleted alone, although both are read.
         backups = prober.find_effective_together(deletable)
         untried = when_changed.untried | when_deleted.untried
         if prober.renders >= MOST_RENDERS:  # that search was cut short, so its keys are not proven
@@ -158,7 +161,7 @@ class ValueSearch:
         known = KeysByName(key for key in self.defaults if key not in self._no_effect.proven)
         similar = {key: self._similar_keys(key, known.named_like(key)) for key in self.ineffective}
         meant: dict[Key, Key] = {}
-        for rank in range(_MOST_GUESSES):
+        for rank in range(_MOST_GUESSES):  # try the best guess of every key together, then the second best, and so on
             guesses = {key: others[rank] for key, others in similar.items() if key not in meant and rank < len(others)}
             changes = {
                 guess: marked_change(self._value_to_change(guess, self.written[key]), serial)
@@ -181,9 +184,13 @@ class ValueSearch:
             is_open = self.defaults[other] in (None, {})
             if score := likeness(up_to_mapping(key, other) if is_open else key, other, is_open):
                 scored.append((score, other))
-        ranked = sorted(scored, reverse=True)[: _MOST_GUESSES + 1]
-        ties = [rank for rank, (one, other) in enumerate(pairwise(ranked)) if one[0] == other[0]]
-        return [other for _, other in ranked[: min([*ties, _MOST_GUESSES])]]  # a choice between equals would mislead
+        ranked = sorted(scored, reverse=True)
+        best = []
+        for rank, (score, other) in enumerate(ranked[:_MOST_GUESSES]):
+            if rank + 1 < len(ranked) and ranked[rank + 1][0] == score:  # a choice between equals would mislead
+                break
+            best.append(other)
+        return best
 
     def _may_mean(self, key: Key, candidate: Key) -> bool:
         """Return whether a candidate is for the same chart as a written key, or that only lacks its chart's name."""

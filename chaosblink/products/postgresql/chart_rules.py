@@ -6,6 +6,8 @@ manifests do not tell. A violation's `settings` are patterns that locate its cau
 A container's `searchable_text` is its command, variables and files together. Its `unseen_settings` names a ConfigMap
 or Secret that it uses, but that the manifests lack. CloudNativePG's pods are not in the manifests, so we make up a
 workload for them, whose `custom_resource` is the `Cluster`. For other workloads, that is empty.
+
+`release.repair_values(workload, NAME)` returns the Helm values that repair a finding, if we know the workload's chart.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ from collections.abc import Iterator
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts.leaders import check_clients_follow_leader
 from chaosblink.conformance.charts.objects import int_at, mapping_at, text_at
-from chaosblink.conformance.charts.release import Container
+from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
     REPLICAS_PATTERN,
@@ -139,10 +141,8 @@ def manager(release: ChartRelease) -> ChartFindings:
 def quorum(release: ChartRelease) -> ChartFindings:
     for servers in release.clusters_of_kind("postgresql"):
         if "repmgr" in servers[0].searchable_text.lower() and pod_count(servers) > 1:
-            why, values = (
-                f"{workload_names(servers)} has only two repmgr nodes",
-                release.repair_values(servers[0].workload, "three"),
-            )
+            why = f"{workload_names(servers)} has only two repmgr nodes"
+            values = release.repair_values(servers[0].workload, "three")
             yield HOLDS if pod_count(servers) > 2 else Violation(why, values=values)
 
 
@@ -171,7 +171,9 @@ def synchronous(release: ChartRelease) -> ChartFindings:
     for server, _ in _clusters(release):
         workload = server.workload
         values = release.repair_values(workload, "synchronous")
+        # Bitnami's `syncReplication` sets this variable. It works in the plain image, but not with repmgr.
         is_bitnami_sync = server.variable("POSTGRES(QL)?_NUM_SYNCHRONOUS_REPLICAS").strip("0")
+        is_patroni = re.search("(?i)patroni|spilo", server.searchable_text)  # its settings are in the manifests
         if _is_off(server, "synchronous_commit"):
             yield Violation(
                 f"`synchronous_commit` of {server} waits for no standby",
@@ -186,9 +188,7 @@ def synchronous(release: ChartRelease) -> ChartFindings:
         elif is_bitnami_sync:
             why = f"`syncReplication` configures only the first start of the first primary of {server}"
             yield Violation(why, values=values)
-        elif server.unseen_settings or (
-            _may_hide_settings(server) and not re.search("(?i)patroni|spilo", server.searchable_text)
-        ):
+        elif server.unseen_settings or (_may_hide_settings(server) and not is_patroni):
             yield Undecided(
                 f"{server} may get `synchronous_standby_names` from {server.unseen_settings or 'its image'}"
             )
@@ -272,7 +272,7 @@ def persistence(release: ChartRelease) -> ChartFindings:
     experiment=KILL_EXPERIMENT,
 )
 def service(release: ChartRelease) -> ChartFindings:
-    # These clients use a Service that also leads to standbys.
+    # A client has a violation if its address may lead to a standby. That is harmless if it copes with standbys.
     for workload, violation in check_clients_follow_leader(release, "postgresql"):
         finds_primary = any(
             re.search("target_session_attrs|targetServerType", container.searchable_text)
@@ -282,23 +282,20 @@ def service(release: ChartRelease) -> ChartFindings:
             re.search("pg_dump|pg_basebackup", container.searchable_text) for container in workload.containers
         )
         yield HOLDS if finds_primary or only_reads else violation
-    if not any(_clusters(release)):
-        return
-    for workload in release.workloads:
-        is_pooler = any(_POOLER.fullmatch(container.image) for container in workload.containers)
-        if (
-            is_pooler
-            and all(container.is_proxy_or_exporter for container in workload.containers)
-            and not workload.is_job
-        ):
-            why = f"{workload} has one pod, and all clients of that pooler depend on it"
-            yield (
-                Violation(
-                    why, "run two poolers", release.repair_values(workload, "poolers"), settings=(REPLICAS_PATTERN,)
-                )
-                if workload.replicas == 1
-                else HOLDS
-            )
+    has_standbys = any(_clusters(release))
+    for pooler in filter(_is_standalone_pooler, release.workloads if has_standbys else ()):
+        yield HOLDS
+        if pooler.replicas == 1:
+            why = f"{pooler} has one pod, and all clients of that pooler depend on it"
+            values = release.repair_values(pooler, "poolers")
+            yield Violation(why, "run two poolers", values, settings=(REPLICAS_PATTERN,))
+
+
+def _is_standalone_pooler(workload: Workload) -> bool:
+    """Return whether a workload runs a pooler such as PgPool, and not as the sidecar of an application."""
+    has_pooler = any(_POOLER.fullmatch(container.image) for container in workload.containers)
+    has_nothing_else = all(container.is_proxy_or_exporter for container in workload.containers)
+    return has_pooler and has_nothing_else and not workload.is_job
 
 
 @chart_rule(

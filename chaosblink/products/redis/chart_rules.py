@@ -3,7 +3,9 @@
 Each rule yields `HOLDS` (None) for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the
 manifests do not tell. A violation's `settings` are patterns that locate its cause in the chart.
 
-A *cluster* is one master with its replicas.
+A *cluster* is one master with its replicas, and its *electors* are its Sentinels. `release.repair_values` returns the
+Helm values that repair a finding, if we know the workload's chart.
+
 A container's `searchable_text` is its command, variables and files together. Its `unseen_settings` names a ConfigMap
 or Secret that it uses, but that the manifests lack.
 """
@@ -94,9 +96,8 @@ def _clusters_with_sentinels(release: ChartRelease) -> Iterator[tuple[list[Conta
 )
 def candidate(release: ChartRelease) -> ChartFindings:
     for servers in release.clusters_of_kind("redis"):
-        values = next(
-            filter(None, (release.repair_values(container.workload, "sentinels") for container in servers)), None
-        )
+        repairs = (release.repair_values(server.workload, "sentinels") for server in servers)
+        values = next(filter(None, repairs), None)
         if is_redis_cluster(servers[0]):
             yield Undecided(f"{servers[0]} is a Redis Cluster, which BlinkChaos does not judge")
         elif pod_count(servers) == 1:
@@ -308,7 +309,7 @@ def service(release: ChartRelease) -> ChartFindings:
     if any(map(is_redis_cluster, release.servers_of_kind("redis"))):
         return
     yield from check_proxy_logins(release)
-    # These clients use a Service that also leads to replicas.
+    # A client has a violation if its address may lead to a replica. That is harmless if it asks the Sentinels.
     for workload, violation in check_clients_follow_leader(release, "redis"):
         asks_sentinels = any(
             address.server_kind == "sentinel" or "sentinel" in address.scheme for address in release.addresses[workload]

@@ -5,6 +5,10 @@ manifests do not tell. A violation's `settings` are patterns that locate its cau
 
 A container's `searchable_text` is its command, variables and files together. Its `unseen_settings` names a ConfigMap
 or Secret that it uses, but that the manifests lack.
+
+`vault_servers` pairs each server with `undecided`. That is `HOLDS` if the manifests show its storage, and otherwise
+`Undecided`, so a rule begins by yielding it. `release.repair_values` returns the Helm values that repair a finding, if
+we know the workload's chart.
 """
 
 from __future__ import annotations
@@ -54,6 +58,7 @@ _CONFIG = r'\b(storage|backend) +"'
 """The setting by which a template or a value shows that it holds the server's configuration."""
 _WITHOUT_HA = ("file", "inmem", "s3", "azure", "swift", "cassandra", "mssql", "couchdb")
 _OPT_IN_HA = ("postgresql", "mysql", "dynamodb", "gcs", "etcd", "spanner", "cockroachdb")
+"""The types of storage that support HA only with `ha_enabled`."""
 _OWN_NODE = re.compile(r"(\w+://)?(HOST_IP|localhost|127\.0\.0\.1)\b|$")
 """The address of a Consul agent on the server's own node. That is also the default."""
 _LOOPBACK = re.compile(r"localhost:|127\.|\[::1\]|$")
@@ -161,15 +166,10 @@ def _annotation(workload: Workload, name: str) -> str:
 def injection(release: ChartRelease) -> ChartFindings:
     for workload in filter(_is_injected, release.workloads):
         yield HOLDS
-        account = release.find("ServiceAccount", workload.namespace, text_at(workload.spec, "serviceAccountName"))
-        key = "automountServiceAccountToken"
-        paths = [path for container in workload.containers for path in container.mounts]
-        has_token = (text_at(workload.spec, key) or text_at(account and account.data, key)) != "false"
-        token_volume = _annotation(workload, "agent-service-account-token-volume-name")
-        mounts_a_token = token_volume or "serviceaccount" in " ".join(paths)
-        if not (has_token or mounts_a_token) and _annotation(workload, "auth-type") in ("", "kubernetes"):
+        if _lacks_token(release, workload):
             why = f"{workload} has no service account token, so the injector denies its pods"
             yield Violation(why, values=release.repair_values(workload, "vault-injection"))
+        paths = [path for container in workload.containers for path in container.mounts]
         folder = _annotation(workload, "secret-volume-path") or "/vault/secrets"
         # The injector appends its mount without a look at the others, and Kubernetes refuses two at one path.
         if folder in paths and not _annotation(workload, "agent-inject-containers"):
@@ -185,6 +185,17 @@ def injection(release: ChartRelease) -> ChartFindings:
                 "do not escape an annotation that the chart does not pass through `tpl`",
                 settings=(whole_name_pattern(name),),
             )
+
+
+def _lacks_token(release: ChartRelease, workload: Workload) -> bool:
+    """Return whether a pod's agent logs in with a service account token that the pod does not get."""
+    if _annotation(workload, "auth-type") not in ("", "kubernetes"):
+        return False
+    account = release.find("ServiceAccount", workload.namespace, text_at(workload.spec, "serviceAccountName"))
+    key = "automountServiceAccountToken"
+    is_automatic = (text_at(workload.spec, key) or text_at(account and account.data, key)) != "false"
+    is_mounted = any("serviceaccount" in path for container in workload.containers for path in container.mounts)
+    return not (is_automatic or is_mounted or _annotation(workload, "agent-service-account-token-volume-name"))
 
 
 @chart_rule(
@@ -295,9 +306,8 @@ def persistence(release: ChartRelease) -> ChartFindings:
                 f"{server} keeps its data in memory", "leave development mode", usual_key="server.dev.enabled"
             )
         elif storage_type in ("raft", "file") and not server.has_persistent_volume(text_at(settings, "path")):
-            values = (
-                None if server.has_persistent_volume() else release.repair_values(server.workload, "vault-persistence")
-            )
+            has_a_claim_elsewhere = server.has_persistent_volume()  # then only the `path` is wrong
+            values = None if has_a_claim_elsewhere else release.repair_values(server.workload, "vault-persistence")
             yield Violation(f"the {storage_type} storage of {server} is on no volume claim", values=values)
         elif storage_type in ("raft", "file", ""):
             yield undecided
@@ -354,14 +364,12 @@ def injector(release: ChartRelease) -> ChartFindings:
         return
     for hook in hooks:
         place = mapping_at(hook, "clientConfig", "service")
-        resource = release.find("Service", text_at(place, "namespace"), text_at(place, "name"))
-        if not resource or not re.match("vault|openbao", text_at(hook, "name")):
+        hooks_service = release.find("Service", text_at(place, "namespace"), text_at(place, "name"))
+        if not hooks_service or not re.match("vault|openbao", text_at(hook, "name")):
             continue
-        for workload in release.selected_by(resource):
-            policy = text_at(hook, "failurePolicy") or "Fail"
-            why = f"{workload} has one pod, and its webhook has `failurePolicy: {policy}`"
-            yield (
-                Violation(why, values=release.repair_values(workload, "vault-injector"))
-                if workload.replicas == 1
-                else HOLDS
-            )
+        for workload in release.selected_by(hooks_service):
+            yield HOLDS
+            if workload.replicas == 1:
+                policy = text_at(hook, "failurePolicy") or "Fail"
+                why = f"{workload} has one pod, and its webhook has `failurePolicy: {policy}`"
+                yield Violation(why, values=release.repair_values(workload, "vault-injector"))

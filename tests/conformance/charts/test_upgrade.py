@@ -75,6 +75,12 @@ HARMFUL: list[tuple[str, str, Changes, Changes]] = [
     ("upgrade-rollout", "at once", {}, NEW_LOGIN | strategy("{type: Recreate}")),
     ("upgrade-rollout", "at once", {}, NEW_LOGIN | strategy("{rollingUpdate: {maxUnavailable: 100%}}")),
     ("upgrade-rollout", "replaces Deployment login", {}, {"{name: login}\nspec": "{name: id}\nspec"}),
+    (
+        "upgrade-hooks",
+        "needs the Secret keys",
+        {},
+        {"{name: keys},": "{name: keys, annotations: {helm.sh/hook: pre-install}},"},
+    ),
     ("upgrade-render", "no way", {}, {"# Redis": '{{ if .Release.IsUpgrade }}{{ fail "no way" }}{{ end }}'}),
     ("postgresql-major", "from PostgreSQL 16 to 17", {}, {"-pg16": "-pg17"}),
     ("vault-quorum", "two voters", {"3 # Sentinel": "2"}, {"3 # Sentinel": "2", "3 # Vault": "2"}),

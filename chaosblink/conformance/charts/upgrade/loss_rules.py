@@ -1,8 +1,10 @@
-"""The chart rules that predict what an upgrade loses: secrets, volumes, or the service while pods are replaced.
+"""The chart rules that predict what an upgrade loses: secrets, hooks, volumes, or the service during the rollout.
 
 Each rule compares the objects `before` an upgrade with those `after` it. It yields `HOLDS` (None) for a thing that it
 has examined, a `Violation` for a problem, and `Undecided` if the manifests do not tell. A violation's `settings` are
-patterns that locate its cause in the chart. A *server* is a container that runs a product that we know.
+patterns that locate its cause in the chart. A *server* is a container that runs a product that we know, and its
+`successor` is the same server after the upgrade. A secret's `Value` has its `text`, which is None if the manifests lack
+it, and its `origin`, which is safe to print.
 """
 
 from __future__ import annotations
@@ -95,6 +97,24 @@ def _secrets_of(server: Container, pattern: str) -> dict[str, Value]:
 
 
 @chart_rule(
+    "upgrade-hooks",
+    WILL_IT_UPGRADE,
+    "The upgrade creates every object that the new pods need",
+    effect="those pods never start",
+    fix="keep the object's earlier name, or add `pre-upgrade` to its hooks",
+    settings=(r"helm\.sh/hook(?!-)",),
+)
+def hooks(upgrade: Upgrade) -> ChartFindings:
+    skipped = {(hook.kind, hook.name): hook for hook in upgrade.skipped_hooks}
+    for workload in upgrade.after.workloads:
+        for kind, name, _ in workload.references():
+            if hook := skipped.get((kind, name)):
+                is_installed = upgrade.after.find(kind, workload.namespace, name)
+                why = f"{workload} needs the {hook}, a new hook that Helm does not run in an upgrade"
+                yield HOLDS if is_installed else Violation(why, at_fault=hook)
+
+
+@chart_rule(
     "upgrade-volumes",
     WILL_IT_UPGRADE,
     "The pods keep their volumes",
@@ -127,7 +147,8 @@ def rollout(upgrade: Upgrade) -> ChartFindings:
     for old in upgrade.before.servers:
         new = upgrade.successor(old)
         # A StatefulSet replaces one pod at a time, and a store's only server cannot run beside its successor.
-        least_pods = 2 if has_peers(old.server_kind) else 1
+        is_a_store = has_peers(old.server_kind)
+        least_pods = 2 if is_a_store else 1
         if new and old.workload.object.kind == "Deployment" and old.workload.replicas >= least_pods:
             yield _check_replacement(old.workload, new)
 

@@ -31,18 +31,24 @@ class Upgrade:
         self.before = before
         self._renderer = renderer
         self._chart = renderer.new_folder("upgrade") / "chart.tgz"
-        installed = [one for one in before.objects if text_at(one.data, "apiVersion")]  # not those that we made up
+        # A release also has objects that stand for an operator's future pods. Only those lack an `apiVersion`.
+        installed = [one for one in before.objects if text_at(one.data, "apiVersion")]
         write_private(self._chart, chart_that_finds(installed, renderer.archive()))
         self._left_alone = [one for one in installed if not _is_applied(one)]
-        self.after = self._render()
+        rendered = self._render()
+        self.after = self._cluster_with(rendered)
+        self.skipped_hooks = [one for one in rendered if not _is_applied(one)]
+        """The new chart's objects that the upgrade does not apply, such as a pre-install hook."""
 
     @cached_property
     def after_second_try(self) -> ChartRelease:
         """The same upgrade, rendered again. Whatever differs from `after` is random."""
-        return self._render()
+        return self._cluster_with(self._render())
 
-    def _render(self) -> ChartRelease:
-        rendered = documents.parse(self._renderer.render_upgrade(self._chart), "the upgrade's render").objects
+    def _render(self) -> list[Object]:
+        return documents.parse(self._renderer.render_upgrade(self._chart), "the upgrade's render").objects
+
+    def _cluster_with(self, rendered: list[Object]) -> ChartRelease:
         return ChartRelease([*self._left_alone, *filter(_is_applied, rendered)], self._renderer.chart.namespace)
 
     @cached_property
