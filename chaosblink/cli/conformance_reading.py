@@ -30,8 +30,9 @@ if TYPE_CHECKING:
 
 
 def read_chart_or_manifests(
-    chart: str | None, manifests: str | None, rules_off: Path | None, **chart_options: Any
+    chart: str | None, manifests: str | None, rules_off: Path | None, upgrade_from: str | None, **chart_options: Any
 ) -> ConformanceReport:
+    """Judge a chart or manifests. The arguments are the command's options, and None or empty if they are not given."""
     from chaosblink.conformance.charts import reading
 
     if bool(chart) == bool(manifests):
@@ -40,11 +41,9 @@ def read_chart_or_manifests(
     if chart:
         names = {key: chart_options[key] for key in ("release", "namespace", "chart_version") if chart_options[key]}
         files = tuple(map(str, chart_options["files"]))
-        wanted = reading.Chart(chart, files, chart_options["sets"], chart_options["texts"], **names)
-        return reading.read_chart(
-            wanted, off, show_first_answers=click.echo, upgrade_from=chart_options["upgrade_from"] or ""
-        )
-    if chart_options["upgrade_from"]:
+        wanted = reading.Chart(chart, files, settings=chart_options["sets"], strings=chart_options["texts"], **names)
+        return reading.read_chart(wanted, off, show_first_answers=click.echo, upgrade_from=upgrade_from or "")
+    if upgrade_from:
         raise PlatformError("--upgrade-from needs --chart, because manifests do not show what an upgrade would render")
     if any(value for key, value in chart_options.items() if key != "namespace"):
         raise PlatformError("manifests are already rendered; -f, --set, --release and --chart-version need --chart")
@@ -98,7 +97,7 @@ def _apply_rules_to(
         results = apply_rules(target)
         servers = [each.name for each in target.instances()]
     nothing_answers = {each.component for each in results if each.why == NO_SERVER_ANSWERS} == parts.keys()
-    if nothing_answers:
+    if nothing_answers:  # then the input is probably wrong, so it is an error and no finding
         raise_if_any(f"{each.component}: {each.findings[0]}; {each.fix}" for each in results if each.status == FAIL)
     seconds = (_now() - empty_report.began).total_seconds()
     return replace(

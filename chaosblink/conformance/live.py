@@ -4,14 +4,15 @@ A rule reads the servers of one component (such as a database or its pooler), an
 work. `apply_rules` first asks every server for its role, and then runs each rule in a thread of its own. `SharedCalls`
 runs equal calls only once and gives all of them one deadline, so a frozen server delays the answer only once.
 
-The `target` is the user's running platform. A store is a component that holds data.
+The `target` is the user's running platform. A store is a component that holds data. A shard is one leader with its
+followers; most components have only one.
 """
 
 from __future__ import annotations
 
 import importlib
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -53,12 +54,14 @@ def apply_rules(
 ) -> list[RuleResult]:
     """Return the result of each rule that applies to a target's components, or to those among `kinds`.
 
-    Whatever was `present` in the results from `before` a fault must still be there.
+    A result lists as `present` what a failover must keep, such as a replication slot. Given the results from `before`
+    a fault, a rule also fails if one of those things is gone.
     """
     deployed = [components.for_target(target, name) for name in target.components() if kinds is None or name in kinds]
     rules = [(rule, component) for component in deployed for rule in rules_of(type(component))]
-    waivers: Mapping[str, str] = {name: why for component in deployed for name, why in component.rules_off.items()}
-    waivers = {**waivers, **target.settings.get(RULES_OFF, {})}  # why each rule is turned off; the user's reason wins
+    # Why each rule is turned off. A component may do that itself, and the user's reason wins.
+    waivers = {name: why for component in deployed for name, why in component.rules_off.items()}
+    waivers |= target.settings.get(RULES_OFF, {})
     present_by_rule = {result.rule: result.present for result in before}
     # Load these now, so that they do not count as a server's time.
     importlib.import_module("chaosblink.components.asking")
@@ -81,6 +84,7 @@ def apply_rules(
             results.append(calls.result(future, extra_s=_JUDGING_S))
         except Exception as error:  # a plug-in's component may raise anything
             results.append(plain_result(rule, UNKNOWN, one_line(error)))
+    # A rule for the step CHOOSE predicts which server takes over.
     stores_with_prediction = {
         components.store_served_by(rule.component) for rule, _ in rules if rule.step == Step.CHOOSE
     }
@@ -98,7 +102,8 @@ def _attributed_to_store(result: RuleResult, stores_with_prediction: set[str]) -
         return replace(result, store=store)
     if result.rule == f"{result.component}-in-service":
         result = replace(result, unexamined=(f"which server of {store} takes over",))
-    return replace(result, store=store) if components.SERVER_CLASSES[store].leading else result
+    has_a_leader = bool(components.SERVER_CLASSES[store].leading)
+    return replace(result, store=store) if has_a_leader else result
 
 
 def _roles_by_shard(component: Server, calls: SharedCalls) -> list[dict[Instance, Answer]]:

@@ -42,6 +42,7 @@ def cause(line: str, source: str, values: Iterable[str]) -> str:
     `source` is the text of the chart's templates, and `values` are the user's values, which must not be shown.
     """
     message = re.sub(r'(template|execution for) "(\\.|[^"\\])*"', "template", line)  # `tpl` quotes a whole value
+    # Helm names each template in the chain of calls: first the one that makes the object, last the one that fails.
     places = TEMPLATE_PATH.findall(message)
     if not places:
         return _without_values(message, source, values)

@@ -1,7 +1,7 @@
 """Fingerprints a Helm chart with its values, so that a signed run proves which release it has tested.
 
 `identify` computes the digests, and `record` stores them in a run. Before a deployment, `differences` compares the
-chart at hand with the one that the run's signature names.
+chart at hand with the one that the run's signature names. This has nothing to do with the identity server.
 """
 
 from __future__ import annotations
@@ -157,7 +157,10 @@ def _values_of(renderer: Renderer) -> list[Any]:
 
 
 def _digest(data: Any, salt: str, like: str) -> str:
-    """Return a slow digest, because files and values may hold passwords. Signatures of 0.7.0 have plain SHA-256."""
+    """Return a slow digest, because files and values may hold passwords.
+
+    `like` is the stored digest with which it will be compared, if any. Signatures of 0.7.0 have plain SHA-256.
+    """
     dumped = json.dumps(data, sort_keys=True, default=str)
     if like.startswith("sha256:"):
         return f"sha256:{hashlib.sha256(dumped.encode()).hexdigest()}"

@@ -51,7 +51,10 @@ def _overlap(name: str, other: str) -> bool:
 
 
 def up_to_mapping(key: Key, mapping: Key) -> Key:
-    """Return the beginning of a key that ends in about the name of a mapping, or else the whole key."""
+    """Return the beginning of a key that ends in about the name of a mapping, or else the whole key.
+
+    For `db.resource.limits.cpu` and the mapping `db.primary.resources`, that is `db.resource`.
+    """
     near = get_close_matches(mapping[-1], key[:-1], n=1, cutoff=0.9)
     return key[: key.index(near[0]) + 1] if near else key
 

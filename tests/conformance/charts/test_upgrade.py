@@ -27,6 +27,11 @@ def claim(name: str, size: str) -> Changes:
     return added(f"{{apiVersion: v1, kind: PersistentVolumeClaim, {fields}}}")
 
 
+def cnpg(name: str, tag: str) -> Changes:
+    spec = f"{{instances: 3, imageName: 'postgresql:{tag}', postgresql: {{synchronous: {{number: 1}}}}}}"
+    return added(f"{{apiVersion: postgresql.cnpg.io/v1, kind: Cluster, metadata: {{name: {name}}}, spec: {spec}}}")
+
+
 def strategy(text: str) -> Changes:
     return {LOGIN: f"{LOGIN}\n  strategy: {text}"}
 
@@ -83,6 +88,8 @@ HARMFUL: list[tuple[str, str, Changes, Changes]] = [
     ),
     ("upgrade-render", "no way", {}, {"# Redis": '{{ if .Release.IsUpgrade }}{{ fail "no way" }}{{ end }}'}),
     ("postgresql-major", "from PostgreSQL 16 to 17", {}, {"-pg16": "-pg17"}),
+    ("postgresql-major", "Cluster pg goes", cnpg("pg", "16.4"), cnpg("pg", "17.2")),
+    ("upgrade-volumes", "of Cluster pg", cnpg("pg", "16.4"), cnpg("renamed", "16.4")),
     ("vault-quorum", "two voters", {"3 # Sentinel": "2"}, {"3 # Sentinel": "2", "3 # Vault": "2"}),
 ]
 NAMED_BY_REVISION = ORDINARY_JOB | {"name: migrate": "name: 'migrate-{{ .Release.Revision }}'"}
@@ -114,9 +121,16 @@ def test_a_harmless_upgrade_is_clean(upgrade, before: Changes, after: Changes) -
     assert answer.code == 0, answer.text
 
 
-@pytest.mark.parametrize("after", [{"4-pg16": "5"}, {"{name: keys, key: master}": "{name: outside, key: master}"}])
-def test_a_change_that_cannot_be_judged_does_not_pass(upgrade, after: Changes) -> None:
-    assert upgrade({}, after).stored["verdict"] == "INCONCLUSIVE"
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ({}, {"4-pg16": "5"}),
+        ({}, {"{name: keys, key: master}": "{name: outside, key: master}"}),
+        (claim("a", "1Gi"), claim("a", "1Gi") | {"spec: {resources": "spec: {storageClassName: fast, resources"}),
+    ],
+)
+def test_a_change_that_cannot_be_judged_does_not_pass(upgrade, before: Changes, after: Changes) -> None:
+    assert upgrade(before, after).stored["verdict"] == "INCONCLUSIVE"
 
 
 def test_one_finding_can_be_accepted(upgrade, tmp_path: Path) -> None:

@@ -84,7 +84,9 @@ def _inline_values(helm: dict[str, Any]) -> list[str]:
         raise CannotRenderError("it has both `values` and `valuesObject`")
     if not isinstance(text, str | None):
         raise CannotRenderError("its `values` is no text; a mapping belongs into `valuesObject`")
-    return [yaml.safe_dump(mapping, sort_keys=False)] if mapping else [text] if text else []
+    if mapping:
+        return [yaml.safe_dump(mapping, sort_keys=False)]
+    return [text] if text else []
 
 
 def _assignment(parameter: dict[str, Any]) -> str:

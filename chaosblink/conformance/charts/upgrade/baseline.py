@@ -57,8 +57,14 @@ def render_baseline(reference: str, today: Renderer) -> Baseline:
 
 
 def may_regenerate_secrets(chart: ChartFiles, release: ChartRelease) -> bool:
-    """Guess from the templates whether every upgrade, even to the same version, makes new Secrets."""
-    for source in {secret.source for secret in release.every(SECRET)}:
+    """Guess from the templates whether every upgrade, even to the same version, gives a known server new Secrets."""
+    used = [
+        release.find(SECRET, server.workload.namespace, reference.name)
+        for server in release.servers
+        for reference in server.workload.references()
+        if reference.kind == SECRET
+    ]
+    for source in {secret.source for secret in used if secret}:
         maker = chart.chart_of(source)
         if _RANDOM.search(maker.text(path_within_chart(source))):
             return True

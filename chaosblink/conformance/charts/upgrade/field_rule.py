@@ -13,7 +13,7 @@ from typing import Any
 
 from chaosblink.conformance.charts.objects import Object, mapping_at, text_at
 from chaosblink.conformance.charts.references import content_of
-from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, Violation, chart_rule
+from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, Undecided, Violation, chart_rule
 from chaosblink.conformance.charts.upgrade.versions import Upgrade
 from chaosblink.recording.chart_results import WILL_IT_UPGRADE
 
@@ -60,6 +60,9 @@ def fields(upgrade: Upgrade) -> ChartFindings:
         yield HOLDS
         for field in _changed_fields(old, new):
             name = field.rpartition(".")[2]
+            if name == "storageClassName" and name not in old.spec:  # the cluster has filled in its default
+                yield Undecided(f"{new} names a storage class, which must be the default one that it has got")
+                continue
             yield Violation(f"{new} changes `{field}`", _fix_for(new, name), at_fault=new, settings=(rf"\b{name}:",))
 
 
@@ -70,9 +73,7 @@ def _fix_for(resource: Object, field_name: str) -> str:
     if resource.kind == "Job":
         return "make the Job a hook, or put the revision into its name"
     if resource.kind == "StatefulSet" and field_name == "volumeClaimTemplates":
-        return (
-            "keep the earlier value, or edit the claims and delete the StatefulSet with `--cascade=orphan`"
-        )
+        return "keep the earlier value, or edit the claims and delete the StatefulSet with `--cascade=orphan`"
     return ""
 
 
