@@ -41,7 +41,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from blinkchamber.conformance import job
 
-job.run_folder.place = lambda _: Path(sys.argv[1])
+job.run_folder.reserve_folder = lambda _: Path(sys.argv[1])
 target = SimpleNamespace(instances=lambda _: [], name="x", kind="local", options="", settings={}, facts=dict)
 sys.exit(job._run_and_report(target, "conformance", [Path(sys.argv[2])], ["-n0"], secrets=lambda _: {}))
 """
