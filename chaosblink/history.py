@@ -59,7 +59,7 @@ PATIENT_DIRECT = "patient-direct"  # straight to the leader
 PATIENT_PLAIN = "patient-plain"
 PATIENT_CONFIRMED = "patient-confirmed"  # while the writers with a deadline make plain writes
 PATIENT_KINDS = PATIENT_VIA_EDGE, PATIENT_DIRECT, PATIENT_PLAIN, PATIENT_CONFIRMED
-"""The second part of a patient path's name. On Redis, all but the plain ones confirm each write with `WAIT`."""
+"""The second part of a patient path's name. On Redis with Sentinels, all but the plain ones use `WAIT`."""
 
 # Events
 OTHER_PROGRAMS = "others"
