@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.chart import vault_download
 from tests.support.running.commands import CHAOSBLINK, SMALL
 
 NOWHERE = "127.0.0.1:1"
@@ -68,7 +69,8 @@ def call() -> Iterator[Call]:
 @pytest.mark.parametrize("caller", CALLERS)
 @pytest.mark.long
 def test_a_platform_starts_answers_and_is_removed(caller: str, call: Call) -> None:
-    call("up", f"--set={SMALL}", prefix=CALLERS[caller])
+    vault = vault_download.fetch(print)  # behind that dead proxy, a new user could not download it
+    call("up", f"--set={SMALL},vault.program={vault}", prefix=CALLERS[caller])
     try:
         call("status", prefix=CALLERS[caller])
     finally:

@@ -38,7 +38,7 @@ Reign = tuple[str, float, float]
 
 @pytest.mark.long
 def test_one_primary_at_a_time_and_no_write_lost(
-    cli: Cli, platform: str, request: pytest.FixtureRequest, told: Callable[[str], None]
+    cli: Cli, platform: str, request: pytest.FixtureRequest, show_progress: Callable[[str], None]
 ) -> None:
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
     postgresql = Postgresql(target := open_target(platform))
@@ -53,15 +53,15 @@ def test_one_primary_at_a_time_and_no_write_lost(
             old, new, _ = switch_over(target, "postgresql/primary")
             until(lambda new=new: standbys(postgresql, new) == 2, 60, f"both standbys stream from {new}")
             until(lambda before=before: len(written) > before + 20, 30, "writes go on")
-            told(f"{number}: {old} handed over to {new}")
+            show_progress(f"{number}: {old} handed over to {new}")
     reigns.sort(key=lambda reign: reign[1])
     assert [(one, other) for one, other in combinations(reigns, 2) if overlap(one, other)] == []
     without = sorted(after[1] - before[2] for before, after in pairwise(reigns))
-    told(f"without a primary for {without[0]:.1f} to {without[-1]:.1f} s")
+    show_progress(f"without a primary for {without[0]:.1f} to {without[-1]:.1f} s")
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
     for instance in postgresql.instances():
         assert set(written) <= rows(postgresql, instance), f"{instance.name} lost writes"
-    told(f"{len(written)} writes acknowledged, and all of them are on every server\n")
+    show_progress(f"{len(written)} writes acknowledged, and all of them are on every server\n")
 
 
 @pytest.mark.long
@@ -189,7 +189,7 @@ def slow_logins(postgresql: Postgresql, instance: Instance) -> Iterator[None]:
 
 @contextmanager
 def running(works: list[Callable[[threading.Event], None]]) -> Iterator[None]:
-    """Threads that are told to end."""
+    """Threads that are show_progress to end."""
     ended = threading.Event()
     threads = [threading.Thread(target=work, args=(ended,), daemon=True) for work in works]
     for thread in threads:
