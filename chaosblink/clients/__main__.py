@@ -4,7 +4,7 @@ The spec lists paths. A path is one kind of client of one store, such as `etcd/f
 its operations and records them in the history. A patient path waits for every answer, and the others have a deadline.
 
 The process stops at SIGTERM or SIGINT, when a pipe on stdin is closed, or when the parent is gone. It first lets open
-operations finish within their deadlines. Once a second, it prints the counts so far for its parent:
+operations finish within their deadlines. Five times a second, it prints the counts so far for its parent:
 {"path": {"ok": n, "fail": n, "unknown": n, "due": n}, ...}.
 """
 
@@ -87,7 +87,7 @@ async def _flush_regularly(recorder: Recorder) -> None:
 async def _print_status(recorder: Recorder) -> None:
     while True:
         _print(recorder.status())
-        await asyncio.sleep(1)
+        await asyncio.sleep(0.2)
 
 
 def _print(line: str) -> None:

@@ -20,7 +20,6 @@ from chaosblink.judgement.checkers import durability, get_checker, server_copies
 from chaosblink.judgement.checkers.finding import Finding, ns_to_ms
 from chaosblink.judgement.checkers.readiness import stores_that_lost_most_data
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import last_window
 from chaosblink.judgement.promises import Promise
 from chaosblink.recording.files import EXPERIMENT, read_object
 from chaosblink.recording.verdicts import Harm
@@ -99,7 +98,7 @@ def _worst_final_latency_ms(recorded: Round) -> float | None:
     ]
     percentiles = []
     for client in slow_clients:
-        window_start = last_window(client.operations)[0].start  # the window has about its last 50 operations
+        window_start = service.final_window(client, fault_began_at)[0].start
         for operations in client.by_request().values():  # each kind of request, such as `POST /pay`, by itself
             latest = service.latest_operations(operations, window_start, all_recovered_at)
             if latencies := sorted(op.end - op.start for op in latest):

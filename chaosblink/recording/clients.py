@@ -51,6 +51,8 @@ class Client:
     """Whether its users keep arriving while earlier ones wait."""
     excused: Collection[str] = ()
     """The ids of operations that count as good, whatever happened to them."""
+    has_short_windows: bool = True
+    """Whether a short window may prove its service (`checkers.windows`). Not so in the rounds of older releases."""
     outages: dict[int, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """The cache of `checkers.client_outage.outage_of`, by the time from which the outage counts."""
 
@@ -84,6 +86,7 @@ def build_clients(
     requests: Iterable[Mapping[str, Any] | Operation],
     excused: Collection[str] = (),
     arrives: bool = False,
+    short_windows: bool = True,
 ) -> dict[str, Client]:
     """Return the clients by path: one for each of round.json's `paths`, and one for any other path with operations.
 
@@ -103,6 +106,7 @@ def build_clients(
     pause_ms = max(LOCUST_PAUSE_MS, PAUSE_IN_LOGIN_INTERVALS * login_interval_ms)
     for path, operations in group_by_path(locust_operations).items():
         clients.append(Client(path, operations, REQUEST_LIMIT_MS, pause_ms=pause_ms, arrives=arrives))
+    clients = [replace(client, has_short_windows=short_windows) for client in clients]
     return {client.path: _with_limit_applied(client, excused) for client in clients}
 
 

@@ -39,6 +39,8 @@ class RoundRules:
     """An experiment has not run to its end if one of the user's own actions has failed."""
     counts_held_requests: bool = False
     """A promise limits the outage, which includes held requests. Otherwise, it limits only the time with failures."""
+    short_windows: bool = False
+    """Ten good operations in 3 s prove a client's service, unless it is in doubt. Otherwise, a whole window must."""
 
     @classmethod
     def of(cls, facts: RoundFacts) -> RoundRules:
@@ -54,6 +56,7 @@ class RoundRules:
             full_cores_excuse=release >= (0, 8),
             own_actions_must_succeed=release >= (0, 8),
             counts_held_requests=release >= (0, 8),
+            short_windows=release >= (0, 8),
         )
 
 

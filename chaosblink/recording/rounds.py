@@ -258,7 +258,13 @@ class Round:
         """The timed and stock clients and Locust, by path. They decide availability, and `all_writes` decides loss."""
         paths = self.settings.get("paths", {})
         return build_clients(
-            paths, self.operations, self.applications, self.load or (), self.excused, arrives=bool(self.arrivals)
+            paths,
+            self.operations,
+            self.applications,
+            self.load or (),
+            self.excused,
+            arrives=bool(self.arrivals),
+            short_windows=self.rules.short_windows,
         )
 
     def clients_for(self, path: str) -> list[Client]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,7 @@ from chaosblink.components import store_served_by
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement.checkers.facts import join_names
+from chaosblink.judgement.checkers.relapses import MAX_EXTRA_WATCH_S
 from chaosblink.judgement.checkers.slowness import is_machine_sample
 from chaosblink.judgement.checkers.windows import MIN_GOOD_OPERATIONS
 from chaosblink.platforms import Instance, Target
@@ -31,6 +32,7 @@ from chaosblink.runs.locustfiles import users_locustfile
 from chaosblink.runs.login_handover import LoginHandover
 from chaosblink.runs.own_trouble import RecorderWatchdog
 from chaosblink.runs.rates import HALF_PACE, Rates, recorded_rates
+from chaosblink.runs.recovery_watch import RecoveryWatch
 from chaosblink.runs.round_slicing import RoundSpans, copy_into_rounds, merge_into, read_json_lines
 from chaosblink.runs.service_monitor import FailedBaseline, ServiceMonitor, wait_until_no_troubles
 from chaosblink.runs.stock_write_reader import StockWriteReader
@@ -83,8 +85,8 @@ class BackgroundClients:
         self._spans = RoundSpans()
         self._headroom = Headroom(self._folder / TIMELINE)
         self._stock_writes = StockWriteReader(target, self._folder / STOCK_WRITES)
-        self._previous_monitor: ServiceMonitor | None = None
-        """The previous round's monitor, if that round ended in normal service."""
+        self._recovery: RecoveryWatch | None = None
+        """The previous round's recovery, if that round ended in normal service."""
         self._logins_before_first_round: list[dict[str, Any]] = []
         """The logins since the previous experiment ended."""
 
@@ -121,10 +123,9 @@ class BackgroundClients:
             self._processes.start_login_prober(spec_file)
             if self._login_handover:
                 self._logins_before_first_round = self._login_handover.stop()
-        if any(stores.store_named(spec, name).stock_clients for name in stores.names_on_platform(spec)):
-            self._processes.start_stock_clients(spec_file)
-        if self.has_logins:
-            self._processes.start_locust(self._target, self.rates)
+        with self._processes.starting_locust(self._target, self.rates) if self.has_logins else nullcontext():
+            if any(stores.store_named(spec, name).stock_clients for name in stores.names_on_platform(spec)):
+                self._processes.start_stock_clients(spec_file)
         if locustfile := users_locustfile():
             self._processes.start_users_locustfile(locustfile)
 
@@ -162,6 +163,7 @@ class BackgroundClients:
         Raise FailedBaseline if service does not become normal, and PlatformError if a client has died. Return any other
         condition that is still unmet after `within` seconds.
         """
+        self.wait_until_still_normal()
         processes = [writers, *self._processes.started]
 
         def unmet_conditions() -> list[str]:
@@ -179,21 +181,26 @@ class BackgroundClients:
         return unmet
 
     def wait_until_still_normal(self) -> None:
-        """Wait out any hiccup since the last recovery, so that the last round's recording does not end in one."""
-        wait_until_no_troubles(self._relapses, self.settle_timeout_s(further_paths=[]))
+        """Wait until the previous round's recovery has lasted, so that its recording does not end in a relapse."""
+
+        def reasons_to_go_on() -> list[str]:
+            return self._recovery.reasons_to_go_on() if self._recovery and not self.watchdog.damage() else []
+
+        wait_until_no_troubles(reasons_to_go_on, MAX_EXTRA_WATCH_S)
 
     def _relapses(self) -> list[str]:
         """Return how service has become worse again since the previous round recovered."""
-        if not self._previous_monitor or self.watchdog.damage():
-            return []
-        return self._previous_monitor.troubles()
+        return self._recovery.monitor.troubles() if self._recovery else []
 
     # The borders between rounds
 
-    def end_round(self, folder: Path, injecting_ns: int, service_is_normal: bool = True) -> None:
-        """Note the round in `folder`, whose fault was requested at `injecting_ns`, and begin the next one."""
+    def end_round(self, folder: Path, injecting_ns: int, recovery: RecoveryWatch | None) -> None:
+        """Note the round in `folder`, whose fault was requested at `injecting_ns`, and begin the next one.
+
+        `recovery` is None if service is not normal.
+        """
         self._spans.add(folder, injecting_ns)
-        self._previous_monitor = self.monitor if service_is_normal else None
+        self._recovery = recovery
         self._begin_round()
 
     def keep_damaged_round(self, folder: Path, injecting_ns: int) -> None:
@@ -205,7 +212,7 @@ class BackgroundClients:
         self.wait_until_still_normal()
         self.watchdog.raise_if_damaged()
         self._spans.cut_last(at_ns=time.monotonic_ns())
-        self._previous_monitor = None
+        self._recovery = None
         prepare()
         self._begin_round()
 

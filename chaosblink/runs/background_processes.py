@@ -1,13 +1,14 @@
 """Starts and stops the child processes that record throughout an experiment, for `BackgroundClients`.
 
 They all write into one folder. Each `start_` method returns only when its process has recorded something, because the
-load of a joint start would cause an outage of the platform.
+load of a joint start would cause an outage of the platform. Only Locust's imports, which send nothing, overlap.
 """
 
 from __future__ import annotations
 
 import sys
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from chaosblink.clients import locust
@@ -52,8 +53,9 @@ class BackgroundProcesses(ExitStack):
         """Start the process with the ordinary client libraries, which have their own pools and retries."""
         self._start("applications", _python_module("chaosblink.clients.applications", spec_file), output=STOCK_WRITES)
 
-    def start_locust(self, target: Target, rates: Rates) -> None:
-        """Start our own simulated users, who either arrive at a fixed rate, or are few and wait for each answer."""
+    @contextmanager
+    def starting_locust(self, target: Target, rates: Rates) -> Iterator[None]:
+        """Start our own simulated users during the block. They arrive at a fixed rate, or wait for each answer."""
         request_log = self._folder / LOCUST_REQUESTS
         if rates.arrival_rate:
             # A user's `--load` may need several processes. The default load fits into one.
@@ -61,7 +63,9 @@ class BackgroundProcesses(ExitStack):
             command, env = locust.open_loop_command(target, request_log, rates.arrival_rate, workers)
         else:
             command, env = locust.closed_loop_command(target, request_log, rates.users, rates.think_s)
-        self._start("locust", command, output=LOCUST_REQUESTS, env=env)
+        process = self._launch("locust", command, output=LOCUST_REQUESTS, env=env)
+        yield
+        self._wait_for_first_line(process, LOCUST_REQUESTS)
 
     def start_users_locustfile(self, locustfile: Path) -> None:
         """Start a second Locust with the user's own file."""
@@ -79,10 +83,12 @@ class BackgroundProcesses(ExitStack):
             self._login_prober.stop()
 
     def _start(self, name: str, command: list[str], output: str, env: dict[str, str] | None = None) -> None:
-        """Start a process that records into the file named `output`."""
+        """Start a process that records into the file named `output`, and wait until it does."""
+        self._wait_for_first_line(self._launch(name, command, output, env), output)
+
+    def _launch(self, name: str, command: list[str], output: str, env: dict[str, str] | None) -> ChildProcess:
         process = self.enter_context(ChildProcess(name, command, self._folder / f"{name}.log", env))
-        self._watchdog.add(process, writes_to=[output])
-        self._wait_for_first_line(process, output)
+        return self._watchdog.add(process, writes_to=[output])
 
     def _wait_for_first_line(self, process: ChildProcess, output: str) -> None:
         self.started.append(process)

@@ -49,6 +49,7 @@ class FaultHold:
         self._proof_ns = max(MAX_WINDOW_NS, fewest_probes_ns)
         """How long the slowest client needs to prove that it is served again."""
         self._victims: set[str] = set()
+        self._first_hit_ns = 0
         self._probe_waits_since_ns: int | None = None
         """When we first saw that the probe waits; None until then."""
         self._deadline_ns = 0
@@ -71,7 +72,7 @@ class FaultHold:
             self._probe_waits_since_ns = now
             self._find_victims_and_deadline(now)
 
-        unserved = self._monitor.unserved(self._probe_waits_since_ns, self._victims)
+        unserved = self._monitor.unserved(self._first_hit_ns, self._probe_waits_since_ns, self._victims)
         if unserved and now < self._deadline_ns:
             return []
         if for_pytest.block_needs_fault(unserved):  # a test's `with chaos.during(...)` block is still running
@@ -86,9 +87,9 @@ class FaultHold:
         events = (Event(**line) for line in Tail(self._folder / TIMELINE, from_start=True).new_lines())
         hits = [event for event in events if event.data.get("event") == "bitten"]  # the fault has taken effect
         self._victims = {name for hit in hits for name in hit.data["victims"]}
+        self._first_hit_ns = min((hit.at for hit in hits), default=now)
         if self._patience_s is None:
-            first_hit = min((hit.at for hit in hits), default=now)
-            overdue = first_hit + HOLD_FACTOR * int(self._bound_s * 1e9)
+            overdue = self._first_hit_ns + HOLD_FACTOR * int(self._bound_s * 1e9)
         else:
             overdue = now + int(self._patience_s * 1e9)
         self._deadline_ns = max(now, overdue) + self._proof_ns

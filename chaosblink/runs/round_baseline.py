@@ -45,7 +45,7 @@ def reach_baseline(context: RoundContext, writers: ChildProcess, toolkit: ChildP
 
     hypothesis_holds = waiting_file_for(context.go_file)  # the toolkit creates this file
     steady = "the Chaos Toolkit finds the steady state"
-    until(lambda: toolkit.ended or hypothesis_holds.exists(), SETTLES_WITHIN_S, steady, every=0.2)
+    until(lambda: toolkit.ended or hypothesis_holds.exists(), SETTLES_WITHIN_S, steady, every=0.1)
     round_toolkit.raise_if_ended(toolkit)
 
     _wait_for_first_successes(context, writers, context.clients.patient)  # those without a deadline
@@ -85,21 +85,19 @@ def _failover_timeouts(context: RoundContext) -> list[dict[str, Any]]:
 
 def _wait_for_first_successes(context: RoundContext, writers: ChildProcess, paths: list[PathSpec]) -> None:
     """Wait until each of these paths has had enough successes; FailedBaseline if they do not come."""
+    # A patient path times nothing, so it only has to show that its connections work.
+    needed = {path.path: 2 * path.connections if path.patient else MIN_GOOD_OPERATIONS for path in paths}
 
     def paths_with_too_few() -> list[str]:
         if context.watchdog.damage():
             return []  # ends the wait; the last line below raises the error
-        successes = {path.path: writers.succeeded(path.path) for path in paths}
-        return [
-            f"{path} {count} of {MIN_GOOD_OPERATIONS}"
-            for path, count in successes.items()
-            if count < MIN_GOOD_OPERATIONS
-        ]
+        successes = {path: writers.succeeded(path) for path in needed}
+        return [f"{path} {count} of {needed[path]}" for path, count in successes.items() if count < needed[path]]
 
     psutil.cpu_percent()  # the next call returns how busy the machine was since this one
-    enough = f"{MIN_GOOD_OPERATIONS} successes on every path at the start"
+    enough = "enough successes on every path at the start"
     try:
-        until(lambda: not paths_with_too_few(), context.settle_timeout_s, enough, every=0.2)
+        until(lambda: not paths_with_too_few(), context.settle_timeout_s, enough, every=0.1)
     except Timeout as timeout:
         hint = f"the machine was {psutil.cpu_percent():.0f}% busy"
         if errors := [op.reason for op in read_operations(context.folder / HISTORY) if op.reason]:

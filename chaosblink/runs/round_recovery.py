@@ -17,6 +17,7 @@ from chaosblink.judgement.checkers.relapses import MAX_EXTRA_WATCH_S
 from chaosblink.maintenance import unseen_stores
 from chaosblink.recording.files import TIMELINE
 from chaosblink.runs.fault_hold import is_timed_from_fault_end
+from chaosblink.runs.recovery_watch import RecoveryWatch
 from chaosblink.runs.round_context import RoundContext
 from chaosblink.runs.round_toolkit import FaultTimes
 from chaosblink.runs.service_monitor import wait_until_no_troubles
@@ -34,22 +35,27 @@ def wait_for_recovery(context: RoundContext, fault: FaultTimes, undo_allowed_ns:
     if is_timed_from_fault_end(context.run, context.experiment.name):
         recovery_from_ns = time.monotonic_ns()  # the toolkit has ended, so the fault is over
     else:
-        recovery_from_ns = undo_allowed_ns or fault.took_effect_ns
-    monitor.note_fault(fault.requested_ns, recovery_from_ns)
+        recovery_from_ns = fault.took_effect_ns
+    monitor.note_fault(fault.requested_ns, recovery_from_ns, undo_allowed_ns or 0)
     if context.is_maintenance and (troubles := monitor.troubles()):
         context.progress(f"  waiting up to {within:g} s for normal service: {join_names(troubles)}")
 
+    recovery = None
     troubles = _wait_for_normal_service(context)
     if not troubles:
-        has_waited = _wait_out_relapses(context)
-        if has_waited:
+        relapses_from = context.facts["in_doubt_since"] = _calm_since(context)
+        have_ceased = True
+        if reasons := monitor.reasons_to_expect_relapse(relapses_from):
+            have_ceased = _wait_out_relapses(context, relapses_from, reasons)
             troubles = _wait_for_normal_service(context)
+        if not troubles:
+            recovery = RecoveryWatch(monitor, monitor.last_outage_end(), relapses_from if have_ceased else None)
     if troubles:
         context.note_and_print(f"service was not normal again within {within:g} s: {join_names(troubles)}")
         context.record_server_states(under_fault=False)
 
     monitor.remove_writers([path.path for path in context.clients.timed])
-    context.background.end_round(context.folder, fault.requested_ns, service_is_normal=not troubles)
+    context.background.end_round(context.folder, fault.requested_ns, recovery)
     context.facts["normal_again"] = not troubles
 
 
@@ -64,29 +70,28 @@ def _wait_for_normal_service(context: RoundContext) -> list[str]:
     return remaining
 
 
-def _wait_out_relapses(context: RoundContext) -> bool:
-    """Keep recording while the monitor expects a relapse, and return whether it expected one.
-
-    A relapse is a failure after every client has recovered once. Rare ones would slip through a short check.
-    """
-    monitor = context.background.monitor
+def _calm_since(context: RoundContext) -> int:
+    """Return the time (ns) by which the last fault was over, and every client had recovered once."""
     fault_events = [event for event in read_events(context.folder / TIMELINE) if event.kind == "fault"]
     # A fault is `bitten` when it has taken effect, and `reverted` when it has been undone.
     last_change_ns = max(event.at for event in fault_events if event.data["event"] in ("bitten", "reverted"))
-    all_recovered_ns = monitor.calm_since(last_change_ns)
-    reasons = monitor.reasons_to_expect_relapse(all_recovered_ns)
-    if not reasons:
-        return False
+    return context.background.monitor.calm_since(last_change_ns)
+
+
+def _wait_out_relapses(context: RoundContext, calm_ns: int, reasons: list[str]) -> bool:
+    """Keep recording while the monitor expects a relapse, and return whether the relapses have ceased in time.
+
+    A relapse is a failure after `calm_ns`. Rare ones would slip through a short check.
+    """
 
     def can_stop() -> bool:
-        return bool(context.watchdog.damage()) or not monitor.reasons_to_expect_relapse(all_recovered_ns)
+        return bool(context.watchdog.damage()) or not context.background.monitor.reasons_to_expect_relapse(calm_ns)
 
     context.progress(f"  watching for up to {MAX_EXTRA_WATCH_S:g} s more: {join_names(reasons)}")
     try:
-        until(can_stop, MAX_EXTRA_WATCH_S, "rare failures have ceased", every=2)
-    except Timeout:  # the failures have not ceased, so the checkers count them from this time on
-        context.facts["in_doubt_since"] = all_recovered_ns
-    return True
+        return until(can_stop, MAX_EXTRA_WATCH_S, "rare failures have ceased", every=2)
+    except Timeout:
+        return False
 
 
 def note_unseen_stores(context: RoundContext) -> None:

@@ -1,8 +1,9 @@
 """Reads a round's recordings while they are written, and tells the run when its clients are in normal service.
 
 A round injects one fault while clients work. A client is named by its path, such as `redis-2/fresh`, and is in normal
-service once it has had a *window*: about 50 good operations in a row. *Probers* start operations at a fixed rate.
-*Stock* clients (ordinary libraries with their own retries) and Locust's users wait for each answer.
+service once it has had a *window*: about 50 good operations in a row, or only 10 if nothing casts doubt on it.
+*Probers* start operations at a fixed rate. *Stock* clients (ordinary libraries with their own retries) and Locust's
+users wait for each answer.
 
 Times are ns of the monotonic clock, unless their name says otherwise.
 """
@@ -10,10 +11,10 @@ Times are ns of the monotonic clock, unless their name says otherwise.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
-from itertools import chain, count, takewhile
+from dataclasses import dataclass, replace
+from itertools import chain, count, pairwise, takewhile
 from pathlib import Path
 from typing import Any
 
@@ -21,14 +22,21 @@ from chaosblink.history import Operation, Tail, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
 from chaosblink.judgement.checkers.failures import client_label, errors_as_suffix
-from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS, MIN_GOOD_OPERATIONS, MIN_WINDOW_NS, fills_a_window
+from chaosblink.judgement.checkers.windows import (
+    MAX_WINDOW_NS,
+    MIN_GOOD_OPERATIONS,
+    MIN_WINDOW_NS,
+    fills_a_short_window,
+    fills_a_window,
+    short_window_at_end,
+)
 from chaosblink.recording.clients import Client, build_clients, locust_request_as_operation
 from chaosblink.waiting import Timeout, until
 
 TOLERANCE_SHARE = 0.5
 """A checker tolerates some rise in latency after a fault. The run waits until the rise is within this share of that,
 as a margin, because the recording that the checker judges goes on for a moment longer."""
-LOOK_EVERY_S = 0.5
+LOOK_EVERY_S = 0.25
 """Seconds between two looks at the clients."""
 LAG_MS = 3000.0
 """A prober's newest operation reaches its file within this time plus two intervals, unless operations hang."""
@@ -38,6 +46,18 @@ KEEP_OPERATIONS_NS = 18 * MAX_WINDOW_NS
 
 class FailedBaseline(PlatformError):
     """The platform was not in normal service before a fault, so none was injected."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Watch:
+    """The moments from which a client must show normal service."""
+
+    successes_from: int
+    """Only operations that start later count towards a window."""
+    active_from: int
+    """The client must also be served for 3 s after this."""
+    fault_at: int = 0
+    """When the fault began; 0 before it."""
 
 
 class ServiceMonitor:
@@ -61,10 +81,8 @@ class ServiceMonitor:
         """The components that refuse our clients, which are therefore not waited for."""
         self._locust_ids = count()
         """Numbers Locust's requests, which have no id."""
-        self._fault_requested_ns = 0
-        """When the latest fault was asked for; 0 before the first."""
-        self._recovery_from_ns = time.monotonic_ns()
-        """Only operations that start later count towards a window."""
+        now = time.monotonic_ns()
+        self._watch = _Watch(successes_from=now, active_from=now)
 
     def add_writers(self, paths: Mapping[str, Mapping[str, Any]], history: Path) -> None:
         """Watch these paths of round.json; the round's writers are about to append to `history`."""
@@ -82,10 +100,9 @@ class ServiceMonitor:
         """Stop waiting for the clients of these components."""
         self._ignored_components = components
 
-    def note_fault(self, requested_ns: int, recovery_from_ns: int) -> None:
-        """Note when a fault was asked for, and from when operations count towards its recovery."""
-        self._fault_requested_ns = requested_ns
-        self._recovery_from_ns = recovery_from_ns
+    def note_fault(self, requested_ns: int, recovery_from_ns: int, undone_ns: int = 0) -> None:
+        """Note when a fault was asked for, from when operations count towards its recovery, and when it was undone."""
+        self._watch = _Watch(recovery_from_ns, active_from=max(recovery_from_ns, undone_ns), fault_at=requested_ns)
 
     def troubles(self, latency: bool = True) -> list[str]:
         """Return what keeps each client from being in normal service; empty if nothing does.
@@ -94,15 +111,20 @@ class ServiceMonitor:
         fault, unless `latency` is false.
         """
         clients, now = self.clients(), time.monotonic_ns()
-        without_window = [why for client in clients if (why := _why_not_served(client, self._recovery_from_ns, now))]
-        if without_window or not self._fault_requested_ns or not latency:
+        watch = self._watch
+        without_window = [why for client in clients if (why := _why_not_served(client, watch, now))]
+        if without_window or not watch.fault_at or not latency:
             return without_window
-        all_recovered_at = service.time_all_recovered(clients, self._recovery_from_ns)
+        all_recovered_at = service.time_all_recovered(clients, watch.active_from)
         degradations = (
-            service.degradation_at_end(client, self._fault_requested_ns, all_recovered_at, TOLERANCE_SHARE)
-            for client in clients
+            service.degradation_at_end(client, watch.fault_at, all_recovered_at, TOLERANCE_SHARE) for client in clients
         )
         return [str(degradation) for degradation in degradations if degradation]
+
+    def last_outage_end(self) -> int:
+        """Return when the last interruption of any client ended; the fault's beginning if there was none."""
+        fault_at = self._watch.fault_at
+        return max((service.outage_end(client, fault_at) for client in self.clients()), default=fault_at)
 
     def calm_since(self, fault_over: int) -> int:
         """Return the time (ns) by which the fault was over and every client had recovered once."""
@@ -110,22 +132,28 @@ class ServiceMonitor:
 
     def reasons_to_expect_relapse(self, calm: int) -> list[str]:
         """Return why rare failures may still be coming after `calm` (ns), although each client has had its window."""
-        return relapses.reasons_to_keep_watching(self.clients(), self._fault_requested_ns, calm)
+        return relapses.reasons_to_keep_watching(self.clients(), self._watch.fault_at, calm)
 
-    def unserved(self, since: int, victims: Collection[str]) -> list[str]:
-        """Return a reason for each client that has had no window since `since` (ns).
+    def unserved(self, hit_at: int, since: int, victims: Collection[str]) -> list[str]:
+        """Return a reason for each client that has had no window since `hit_at`, or no 3 s of service since `since`.
 
-        The `victims` are the servers that the fault hit. Writes that they have acknowledged do not count.
+        The `victims` are the servers that the fault hit at `hit_at`. Writes that they have acknowledged do not count.
         """
         clients, now = self.clients(), time.monotonic_ns()
-        return [why for client in clients if (why := _why_not_served(_without_acks_by(victims, client), since, now))]
+        watch = _Watch(successes_from=hit_at, active_from=since, fault_at=hit_at)
+        reasons = (
+            _why_not_served(_without_acks_by(victims, client), watch, now) or _unanswered_kind(client, since, now)
+            for client in clients
+        )
+        return [why for why in reasons if why]
 
     def clients(self) -> list[Client]:
         """Read the new operations, and return every client that is waited for."""
-        too_old = time.monotonic_ns() - KEEP_OPERATIONS_NS if self._fault_requested_ns else 0
+        fault_at = self._watch.fault_at
+        too_old = time.monotonic_ns() - KEEP_OPERATIONS_NS if fault_at else 0
 
         def is_still_needed(op: Operation) -> bool:
-            is_before_fault = op.end <= self._fault_requested_ns  # these show what is normal
+            is_before_fault = op.end <= fault_at  # these show what is normal
             return is_before_fault or op.end >= too_old
 
         probes = (Operation(**line) for file in self._probe_files for line in file.new_lines())
@@ -136,8 +164,14 @@ class ServiceMonitor:
         self._probes = [op for op in chain(self._probes, probes) if op.request or is_still_needed(op)]
         self._stock_writes = [*filter(is_still_needed, chain(self._stock_writes, stock))]
         self._locust_requests = [*filter(is_still_needed, chain(self._locust_requests, load))]
-        clients = build_clients(self._limits_by_path, self._probes, self._stock_writes, self._locust_requests).values()
-        return [client for client in clients if _component(client) not in self._ignored_components]
+        clients = build_clients(
+            self._limits_by_path,
+            self._probes,
+            self._stock_writes,
+            self._locust_requests,
+            short_windows=too_old <= fault_at,  # a forgotten interruption could have cast doubt on a client
+        )
+        return [client for client in clients.values() if _component(client) not in self._ignored_components]
 
 
 def wait_until_no_troubles(troubles: Callable[[], list[str]], within: float) -> list[str]:
@@ -163,15 +197,19 @@ def _without_acks_by(victims: Collection[str], client: Client) -> Client:
     return replace(client, operations=[unknown_if_by_victim(op) for op in client.operations])
 
 
-def _why_not_served(client: Client, since: int, now: int) -> str:
-    """Return why a client has had no full window of good operations since `since`; empty if it has had one."""
-    operations = [op for op in client.operations if op.start > since]
+def _why_not_served(client: Client, watch: _Watch, now: int) -> str:
+    """Return why a client has had no window of good operations; empty if it has had one."""
+    operations = [op for op in client.operations if op.start > watch.successes_from]
     # 1. Answers are still arriving.
     longest_silence_ms = LAG_MS + 2 * client.interval_ms if client.is_prober else client.pause_ms
     if not operations or now - max(op.end for op in operations) > longest_silence_ms * 1e6:
         return f"{client.title} gets no answer"
     # 2. The latest operations include no failure, not even a stray one.
-    if errors := service.errors_in_last_window(replace(client, operations=operations), strays=0):
+    if watch.fault_at:
+        errors = service.errors_at_end(client, watch.fault_at, strays=0)
+    else:
+        errors = service.errors_in_last_window(replace(client, operations=operations), strays=0)
+    if errors:
         return str(errors)
     # 3. Each kind of request has succeeded last time. A rare kind may not be among the latest operations.
     for request, its_operations in client.by_request().items():
@@ -179,11 +217,30 @@ def _why_not_served(client: Client, since: int, now: int) -> str:
             last_error = errors_as_suffix(its_operations[-1:])
             return f"{client_label(client, request)} has not succeeded since it failed{last_error}"
     # 4. The series of successes is long enough.
-    streak = list(takewhile(lambda op: op.outcome == "ok", reversed(operations)))
-    newest, oldest = streak[0], streak[-1]
-    if newest.end - since < MIN_WINDOW_NS:
+    streak = list(takewhile(lambda op: op.outcome == "ok", reversed(operations)))[::-1]
+    if streak[-1].end - watch.active_from < MIN_WINDOW_NS:
         return f"{client.title} has not been active for long enough"
-    is_whole_window = len(streak) >= MIN_GOOD_OPERATIONS and fills_a_window(len(streak), newest.start - oldest.start)
-    if client.is_prober and not is_whole_window:
+    if client.is_prober and not _is_a_window(client, streak, watch.fault_at):
         return f"{client.title} has had only {len(streak)} good operations in a row"
+    return ""
+
+
+def _is_a_window(prober: Client, streak: Sequence[Operation], fault_at: int) -> bool:
+    """Return whether a prober's latest good operations are a whole window, or a short one that leaves no doubt."""
+    if len(streak) >= MIN_GOOD_OPERATIONS and fills_a_window(len(streak), streak[-1].start - streak[0].start):
+        return True
+    # An operation is recorded only when it ends. So one that hangs leaves a gap, and may yet fail.
+    has_gap = any(later.due - earlier.due > 1.5e6 * prober.interval_ms for earlier, later in pairwise(streak))
+    return fills_a_short_window(streak) and not has_gap and bool(short_window_at_end(prober, fault_at))
+
+
+def _unanswered_kind(client: Client, since: int, now: int) -> str:
+    """Name a kind of request that has had no answer since `since`. Our undo must not be what ends its wait.
+
+    A kind may also just be rare, so it is waited for only for the length of a whole window.
+    """
+    if now - since < MAX_WINDOW_NS:
+        for request, operations in client.by_request().items():
+            if operations[-1].start < since:
+                return f"{client_label(client, request)} gets no answer"
     return ""

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.history import MACHINE_EVENT, USER_LOCUSTFILE_PATH, Event, append_records
-from chaosblink.runs import background_clients, headroom, service_monitor
+from chaosblink.runs import background_clients, headroom, recovery_watch, service_monitor
 from chaosblink.runs.fault_hold import is_timed_from_fault_end
 from chaosblink.runs.login_handover import LoginHandover
 from tests.support.fake_target import fake_target
@@ -25,7 +25,7 @@ class Recording:
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.now, self.file, self.load = T0, folder / "history.jsonl", folder / "logins.jsonl"
-        for module in (service_monitor, headroom):
+        for module in (service_monitor, headroom, recovery_watch):
             monkeypatch.setattr(module, "time", SimpleNamespace(monotonic_ns=lambda: self.now))
         self.watch = service_monitor.ServiceMonitor([], folder / "applications.jsonl", self.load)
         self.watch.add_writers({PATH: {"interval_ms": 100, "deadline_ms": 2000}}, self.file)
@@ -42,10 +42,64 @@ def recording(tmp_path, monkeypatch) -> Recording:
     return Recording(tmp_path, monkeypatch)
 
 
-def test_a_path_needs_a_whole_window(recording):
+def test_a_path_that_has_never_failed_needs_only_a_short_window(recording):
     assert recording.watch.troubles() == [f"{PATH} gets no answer"]
-    assert recording.goes_on(("ok", 4.9)) == [f"{PATH} has had only 49 good operations in a row"]
-    assert recording.goes_on(("ok", 0.1)) == []
+    assert recording.goes_on(("ok", 2.9)) == [f"{PATH} has not been active for long enough"]
+    assert recording.goes_on(("ok", 0.3)) == []
+
+
+def test_a_path_with_an_operation_that_hangs_needs_a_whole_window(recording):
+    recording.goes_on(("ok", 1))
+    recording.now += 100 * MS
+    assert recording.goes_on(("ok", 3.9)) == [f"{PATH} has had only 49 good operations in a row"]
+
+
+@pytest.mark.parametrize(
+    ("outage", "is_normal"), [([("fail", 3)], True), ([("fail", 1), ("ok", 1.5), ("fail", 0.5)], False)]
+)
+def test_a_second_interruption_prolongs_the_round(recording, outage, is_normal):
+    recording.goes_on(("ok", 6))
+    recording.watch.note_fault(recording.now, recording.now)
+    assert (recording.goes_on(*outage, ("ok", 3.5)) == []) == is_normal
+    assert recording.goes_on(("ok", 2)) == []
+
+
+def test_a_path_is_watched_for_three_seconds_after_the_undo(recording):
+    recording.goes_on(("ok", 6))
+    fault_at = recording.now
+    recording.goes_on(("fail", 2), ("ok", 6))
+    recording.watch.note_fault(fault_at, fault_at, undone_ns=recording.now)
+    assert recording.goes_on(("ok", 2.9)) == [f"{PATH} has not been active for long enough"]
+    assert recording.goes_on(("ok", 0.3)) == []
+
+
+def test_a_fault_stays_while_one_kind_of_request_gets_no_answer(recording):
+    def requests(step: str, seconds: float) -> None:
+        starts = range(recording.now, recording.now + round(seconds * SECOND), 100 * MS)
+        lines = (json.dumps({"start": at, "end": at + MS, "ok": True, "step": step}) + "\n" for at in starts)
+        with recording.load.open("a") as file:
+            file.writelines(lines)
+        recording.goes_on(("ok", seconds))
+
+    requests("token", 1)
+    hit_at = recording.now
+    requests("userinfo", 4)
+    assert recording.watch.unserved(hit_at, hit_at, victims=()) == ["Locust (token) gets no answer"]
+    requests("token", 0.1)
+    assert recording.watch.unserved(hit_at, hit_at, victims=()) == []
+
+
+def test_a_recovery_is_watched_for_ten_seconds_and_until_its_relapse_has_ceased(recording):
+    recording.goes_on(("ok", 6))
+    recording.watch.note_fault(recording.now, recording.now)
+    recording.goes_on(("fail", 3), ("ok", 4))
+    back_at = recording.watch.last_outage_end()
+    recovery = recovery_watch.RecoveryWatch(recording.watch, back_at, relapses_from=back_at)
+    assert recovery.reasons_to_go_on() == ["service has only just returned"]
+    recording.goes_on(("ok", 4), ("fail", 0.1), ("ok", 6))
+    assert "failed as it did not before the fault" in recovery.reasons_to_go_on()[0]
+    recording.goes_on(("ok", 20))
+    assert recovery.reasons_to_go_on() == []
 
 
 def test_one_failure_starts_the_window_again(recording):

@@ -65,7 +65,7 @@ def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, mo
     clients._begin_round()
     for number in (1, 2):
         write(f"stock-in-{number}")
-        clients.end_round(tmp_path / f"round-{number}", injecting_ns=0)
+        clients.end_round(tmp_path / f"round-{number}", injecting_ns=0, recovery=None)
         write(f"stock-after-{number}")
         wanted, (read,) = clients.read_stock_writes()
     own = ["stock-after-1", "stock-in-2", "stock-after-2"]
@@ -86,6 +86,6 @@ def test_moving_a_leader_between_two_rounds_belongs_to_neither(tmp_path):
         folder.mkdir()
         clients.run_between_rounds(log_in)
         log_in()
-        clients.end_round(folder, time.monotonic_ns(), service_is_normal=False)
+        clients.end_round(folder, time.monotonic_ns(), recovery=None)
     copy_into_rounds(tmp_path, clients._spans.by_folder, time.monotonic_ns())
     assert (logins(first), logins(second)) == ([times[1]], [times[3]])

@@ -1,8 +1,9 @@
 """Finds when a client's operations were bad, and when the client had recovered for good.
 
 An operation is bad if it fails or exceeds its time limit. t0 is the moment at which the fault took effect. A client has
-recovered once it has had a window: about 50 good operations in a row. A prober is a client that starts
-operations at a fixed rate, without waiting for earlier ones. Other clients wait for each answer.
+recovered once it has had a window: about 50 good operations in a row, or a short window at the end of its recording. A
+prober is a client that starts operations at a fixed rate, without waiting for earlier ones. Other clients wait for each
+answer.
 
 The main function is `failures_after`. For example, a prober fails from t0 until 4 s, and again from 20 s to 21 s. Its
 `recovery_ms` is then about 4000, it has two `spans`, and its `unsteady_ms` is about 5000.
@@ -20,7 +21,7 @@ from chaosblink.history import Operation
 from chaosblink.judgement.checkers.facts import group_errors
 from chaosblink.judgement.checkers.finding import ns_to_ms
 from chaosblink.judgement.checkers.spans import Span, merge_spans
-from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS, fills_a_window, split_by_outcome
+from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS, fills_a_window, short_window_at_end, split_by_outcome
 from chaosblink.recording.clients import TOO_SLOW, Client
 
 MAX_RETRY_PAUSE_NS = 1_100_000_000
@@ -100,6 +101,8 @@ def _failures_of_prober(client: Client, t0: int) -> Failures:
     if not after_t0:
         return Failures(why=f"no operation on {client.path} after the fault")
     recovered_at = _first_recovery(after_t0)
+    if recovered_at is None:
+        recovered_at = min((op.end for op in short_window_at_end(client, t0)), default=None)
     bad = [op for op in after_t0 if op.outcome != "ok"]
     if not bad:
         failing_until = t0

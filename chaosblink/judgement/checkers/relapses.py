@@ -23,7 +23,7 @@ from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS, MIN_WINDOW_NS
 from chaosblink.recording.clients import TOO_SLOW, Client
 
 IN_DOUBT_SINCE: Final = "in_doubt_since"
-"""In round.json, if the run watched for as long as it may: from when (ns) failures count as relapses."""
+"""In round.json: from when (ns) failures count as relapses."""
 MAX_EXTRA_WATCH_S = 90.0
 """The most seconds that a round goes on because of a doubt."""
 MIN_LASTING_RELAPSES = 3

@@ -16,10 +16,16 @@ from chaosblink.judgement.checkers import relapses
 from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.judgement.checkers.coverage import why_too_few_operations
 from chaosblink.judgement.checkers.facts import Fact, What, group_errors, join_names
-from chaosblink.judgement.checkers.failures import client_label, failures_after
+from chaosblink.judgement.checkers.failures import client_label, failures_after, spans_to_clock_ns
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, ns_to_ms, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
-from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS, fills_a_window, last_window
+from chaosblink.judgement.checkers.windows import (
+    MIN_WINDOW_NS,
+    fills_a_short_window,
+    fills_a_window,
+    last_window,
+    short_window_at_end,
+)
 from chaosblink.recording.clients import Client
 from chaosblink.recording.files import HISTORY, STOCK_WRITES, TIMELINE
 
@@ -91,7 +97,7 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
 
 def paths_still_relapsing(recorded: Round) -> dict[str, str]:
     """Return a sentence for each client, by its name (path), whose rare failures lasted while the run watched."""
-    # round.json has this moment only if the run gave up waiting for the relapses to end.
+    # The run watches until relapses cease. So if some have not, it has given up.
     since = recorded.settings.get(relapses.IN_DOUBT_SINCE)
     return relapses.lasting_relapses(recorded.clients.values(), injection_start(recorded), since) if since else {}
 
@@ -113,13 +119,16 @@ def time_all_recovered(clients: Iterable[Client], fault_over: int) -> int:
 
 
 def _why_recording_too_short(recorded: Round, client: Client, injected_at: int) -> str:
-    """Return why a client's recording is too thin. A prober also needs a whole window before and after the fault."""
+    """Return why a client's recording is too thin. A prober also needs a window before and after the fault."""
     if thin := why_too_few_operations(recorded, client.path, recorded.fault_at):
         return thin
     after = [op for op in client.operations if op.start > recorded.fault_at]
     for side, operations in {"before": client_until(client, injected_at).operations, "after": after}.items():
         ns = operations[-1].start - operations[0].start if operations else 0
-        if client.is_prober and not fills_a_window(len(operations), ns):
+        is_enough = fills_a_window(len(operations), ns) or (
+            client.has_short_windows and fills_a_short_window(operations)
+        )
+        if client.is_prober and not is_enough:
             return f"{client.title} was recorded for only {ns_to_ms(ns):g} ms {side} the fault"
     return ""
 
@@ -138,7 +147,31 @@ def outage_before_fault(client: Client, injected_at: int) -> Fact | None:
 
 def errors_in_last_window(client: Client, strays: int = TOLERATED_FAILURES) -> Fact | None:
     """Return the errors in a client's last window; None if at most `strays` operations were bad."""
-    window = last_window(client.operations)
+    return _errors_in(client, last_window(client.operations), strays)
+
+
+def errors_at_end(client: Client, injected_at: int, strays: int = TOLERATED_FAILURES) -> Fact | None:
+    """Like `errors_in_last_window`, for a client that has been through the fault of `injected_at` (ns)."""
+    return _errors_in(client, final_window(client, injected_at), strays)
+
+
+def final_window(client: Client, injected_at: int) -> Sequence[Operation]:
+    """Return the operations that show how a client was served in the end, after the fault of `injected_at` (ns).
+
+    That is its last window. If a short window has proved its recovery, it does not reach back into the outage.
+    """
+    back_at = outage_end(client, injected_at)
+    since_outage = [op for op in short_window_at_end(client, injected_at) if op.start > back_at]
+    return last_window(since_outage if fills_a_short_window(since_outage) else client.operations)
+
+
+def outage_end(client: Client, injected_at: int) -> int:
+    """Return when (ns) a client's last interruption ended; `injected_at` if it had none."""
+    spans = spans_to_clock_ns(outage_of(client, injected_at).spans, injected_at)
+    return max((end for _, end in spans), default=injected_at)
+
+
+def _errors_in(client: Client, window: Sequence[Operation], strays: int) -> Fact | None:
     if (bad := sum(op.outcome != "ok" for op in window)) <= strays:
         return None
     return Fact(What.FAILING, [client.title], count=bad, of=len(window), errors=group_errors(window))
@@ -149,10 +182,10 @@ def degradation_at_end(client: Client, injected_at: int, all_recovered_at: int, 
 
     Operations before `all_recovered_at` belong to the outage. `margin` is a factor on each tolerance.
     """
-    if errors := errors_in_last_window(client):
+    window = final_window(client, injected_at)
+    if errors := _errors_in(client, window, TOLERATED_FAILURES):
         return errors
     before = client_until(client, injected_at)
-    window = last_window(client.operations)
     # A client that waits for its answers is compared by kind of request. A prober has one kind, without a name.
     baselines = {"": last_window(before.operations)} if client.is_prober else before.by_request()
     for request, operations in client.by_request().items():

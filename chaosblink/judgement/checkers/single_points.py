@@ -88,6 +88,5 @@ def _recent_errors(client: Client) -> Fact | None:
 
 def _why_service_is_unproven(recorded: Round, client: Client) -> str:
     """Return why a client's good service is unproven: it had errors until shortly before, or too few operations."""
-    return str(
-        service.errors_in_last_window(client) or why_too_few_operations(recorded, client.path, recorded.fault_at)
-    )
+    errors = service.errors_at_end(client, service.injection_start(recorded))
+    return str(errors or why_too_few_operations(recorded, client.path, recorded.fault_at))

@@ -1,12 +1,16 @@
-"""Defines the *window*: a stretch of one client's good operations that is long enough to prove normal service."""
+"""Defines the *window*: a stretch of one client's good operations that is long enough to prove normal service.
+
+A slow client needs up to 10 s for a whole window. If nothing casts doubt on its service, a *short window* is enough.
+"""
 
 from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
-from itertools import groupby
+from itertools import groupby, pairwise
 
 from chaosblink.history import Operation
+from chaosblink.recording.clients import Client
 
 MIN_WINDOW_NS = 3_000_000_000
 WINDOW_OPERATIONS = 50
@@ -14,11 +18,36 @@ MAX_WINDOW_NS = 10_000_000_000
 """A window has 50 operations and lasts at least 3 s. Where 50 operations take longer, 10 s are enough."""
 MIN_GOOD_OPERATIONS = 10
 """A prober's recording proves nothing with fewer good operations before the fault, or after the recovery."""
+MIN_BACK_NS = 1_000_000_000
+"""A client that fails again after this much service has had a second interruption. Sooner, it is still the first."""
 
 
 def fills_a_window(operations: int, ns: int) -> bool:
     """Return whether this many operations, which started within this time, are a whole window."""
     return (operations >= WINDOW_OPERATIONS and ns >= MIN_WINDOW_NS) or ns >= MAX_WINDOW_NS
+
+
+def fills_a_short_window(operations: Sequence[Operation]) -> bool:
+    """Return whether these are at least 10 operations, which started over at least 3 s."""
+    return len(operations) >= MIN_GOOD_OPERATIONS and operations[-1].start - operations[0].start >= MIN_WINDOW_NS
+
+
+def short_window_at_end(client: Client, fault_at: int) -> Sequence[Operation]:
+    """Return a client's last series of good operations if it proves a recovery without a whole window; else nothing.
+
+    The series must fill a short window, and must follow at most one interruption since `fault_at` (ns). A client that
+    was back and has failed again is in doubt, because any short series of its successes may be luck.
+    """
+    all_series = split_by_outcome(op for op in client.operations if op.start > fault_at)
+    if not client.has_short_windows or not all_series:
+        return ()
+    # The first series follows no failure, so it cannot be a return.
+    was_back_before = any(
+        series[0].outcome == "ok" and following[0].start - series[0].start >= MIN_BACK_NS
+        for series, following in pairwise(all_series[1:])
+    )
+    last = all_series[-1]
+    return last if last[0].outcome == "ok" and fills_a_short_window(last) and not was_back_before else ()
 
 
 def last_window(operations: Sequence[Operation]) -> Sequence[Operation]:

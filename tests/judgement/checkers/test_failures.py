@@ -52,7 +52,27 @@ def test_three_seconds_are_not_enough_without_fifty_successes() -> None:
 def test_ten_seconds_are_enough_for_a_path_that_is_probed_seldom() -> None:
     once_more: list[tuple[Outcome, float]] = [("fail", 4.0), ("ok", 12.0), ("fail", 0.8), ("ok", 4.0)]
     assert failures(history(once_more, interval_ms=400)).recovery_ms == 4002.0
-    assert not failures(history([("fail", 4.0), ("ok", 8.0)], interval_ms=400)).recovered
+
+
+@pytest.mark.parametrize(
+    ("pattern", "recovery_ms"),
+    [
+        ([("fail", 4.0), ("ok", 4.0)], 4002.0),
+        ([("fail", 4.0), ("ok", 0.8), ("fail", 0.4), ("ok", 4.0)], 5202.0),
+        ([("fail", 4.0), ("ok", 3.6)], None),
+        ([("fail", 4.0), ("ok", 1.2), ("fail", 0.4), ("ok", 8.0)], None),
+        ([("fail", 4.0), ("ok", 8.0), ("fail", 0.4), ("ok", 10.4)], 12402.0),
+    ],
+    ids=["ten successes", "a stutter", "nine successes", "a second interruption", "a relapse after 8 s"],
+)
+def test_a_short_window_is_enough_only_at_the_end_and_without_a_doubt(pattern, recovery_ms) -> None:
+    found = failures(history(pattern, interval_ms=400))
+    assert (found.recovery_ms if found.recovered else None) == recovery_ms
+
+
+def test_the_round_of_an_older_release_needs_a_whole_window() -> None:
+    client = Client("path", history([("fail", 4.0), ("ok", 8.0)], interval_ms=400), has_short_windows=False)
+    assert not failures_after(client, T0).recovered
 
 
 def test_fifty_successes_are_not_enough_without_three_seconds() -> None:

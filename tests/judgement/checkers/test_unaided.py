@@ -67,7 +67,7 @@ def test_the_time_to_redundancy_says_that_it_counts_from_the_end_of_the_fault():
 
 @pytest.mark.parametrize(
     ("outcome", "server", "ends_at_s", "unserved"),
-    [("ok", "db-1", 7, ""), ("fail", "", 22, "were bad"), ("ok", "db-0", 22, "acknowledged by db-0")],
+    [("ok", "db-1", 5, ""), ("fail", "", 22, "were bad"), ("ok", "db-0", 22, "acknowledged by db-0")],
     ids=["after a window", "when the bound has passed", "not on the victim's own writes"],
 )
 def test_a_hold_ends(tmp_path, monkeypatch, outcome, server, ends_at_s, unserved):
