@@ -42,6 +42,7 @@ class Defect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     tamper: str = ""
     verdict: Literal["fail", "unknown"] = "fail"
     rounds: Annotated[int, msgspec.Meta(ge=1, le=20)] = 1
+    later_rounds: Annotated[int, msgspec.Meta(ge=0, le=20)] = 0
     wait_s: Annotated[int, msgspec.Meta(ge=1)] | None = None
     configuration: bool = False
     ci: Literal["", "fault", "conformance", "chart"] = ""
@@ -94,6 +95,7 @@ def _typed(content: Any) -> Any:
     """Return a defect's keys with their types; all others are text."""
     readers = {
         "rounds": scalars.parse_whole_number,
+        "later_rounds": scalars.parse_whole_number,
         "wait_s": scalars.parse_whole_duration,
         "configuration": scalars.parse_boolean,
     }

@@ -116,7 +116,7 @@ def attempt(defect: Defect, seed: int, folder: Path) -> Result:
 def _recorded(defect: Defect, seed: int, folder: Path) -> Result:
     name = f"defects-{os.getpid()}"
     values = [f"--set={each}" for each in (SMALL, *defect.values)]
-    check = ["run", defect.experiment, "--rounds=1", f"--seed={seed}"]
+    check = ["run", defect.experiment, f"--rounds={1 + defect.later_rounds}", f"--seed={seed}"]
     check += ["--load", defect.load] if defect.load else []
     if defect.suite:
         check = ["conformance", f"--suite={defect.suite}", "--workers=0"]
