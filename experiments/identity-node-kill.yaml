@@ -5,7 +5,7 @@ description: >-
   had already received may fail. The node then restarts, reads its secrets from Vault and serves again.
 tags: [identity, zitadel, edge, kill, default, one-component, heals-itself]
 contributions: {availability: high}
-extensions: [{name: chaosblink, method: node-restart, round_takes_s: 45, rounds: 2, written_out: 'ad30f159'}]
+extensions: [{name: chaosblink, method: node-restart, round_takes_s: 15, rounds: 2, written_out: 'ad30f159'}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 # The rest is written out from methods/node-restart.yaml for BlinkChamber. Other platforms get their own timeouts.

@@ -3,7 +3,7 @@ description: >-
   All packets to and from the primary are dropped until every client is served without it. It keeps running alone,
   cannot acknowledge a commit without a standby, and must stop itself within its fencing time. A standby is promoted
   meanwhile. When the network is back the old primary must rejoin as a standby.
-tags: [postgresql, pgpool, repmgr, partition, one-component, leader-returns, held-then-undone, held-until-served]
-extensions: [{name: chaosblink, method: isolate, round_takes_s: 105}]
+tags: [postgresql, pgpool, repmgr, partition, default-once, one-component, leader-returns, held-then-undone, held-until-served]
+extensions: [{name: chaosblink, method: isolate, round_takes_s: 40}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 method: []

@@ -6,7 +6,7 @@ description: >-
   primary stays down until every client is served. Then it starts on its old timeline, and must be rewound and rejoin as
   a standby without ever accepting a write.
 tags: [postgresql, pgpool, repmgr, kill, default, one-component, leader-goes-once, leader-killed, held-then-undone, held-until-served]
-extensions: [{name: chaosblink, method: kill, round_takes_s: 60, written_out: '3cc8f718'}]
+extensions: [{name: chaosblink, method: kill, round_takes_s: 25, written_out: '3cc8f718'}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 # The rest is written out from methods/kill.yaml for BlinkChamber. Other platforms get their own timeouts.

@@ -4,7 +4,7 @@ description: >-
   standby; the most up-to-date one is promoted, and the old primary becomes a standby. Only the sessions that it closes
   notice.
 tags: [postgresql, repmgr, pgpool, switchover, default, one-component, leader-goes-once, heals-itself]
-extensions: [{name: chaosblink, method: switchover, round_takes_s: 60, rounds: 2, written_out: '899943a9'}]
+extensions: [{name: chaosblink, method: switchover, round_takes_s: 20, rounds: 2, written_out: '899943a9'}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 # The rest is written out from methods/switchover.yaml for BlinkChamber. Other platforms get their own timeouts.

@@ -6,7 +6,7 @@ description: >-
   be lost. Further writers send WAIT, as applications must if they cannot afford that. They lose nothing, but wait until
   the set has a replica again.
 tags: [redis, sentinel, kill, default, one-component, leader-goes-once, leader-killed, held-then-undone, held-until-served]
-extensions: [{name: chaosblink, method: kill, round_takes_s: 45, written_out: '748f8b87'}]
+extensions: [{name: chaosblink, method: kill, round_takes_s: 25, written_out: '748f8b87'}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 configuration: {set: {type: env, key: CHAOSBLINK_SET, default: "1"}}
 

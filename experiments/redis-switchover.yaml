@@ -3,7 +3,7 @@ description: >-
   The master of one set is asked to hand over, as before maintenance. Writes wait until its replica has them all. Then
   the Sentinels promote the replica, and the old master follows it at once.
 tags: [redis, sentinel, switchover, default, one-component, leader-goes-once, heals-itself]
-extensions: [{name: chaosblink, method: switchover, round_takes_s: 45, rounds: 2, written_out: 'd54fbbb3'}]
+extensions: [{name: chaosblink, method: switchover, round_takes_s: 15, rounds: 2, written_out: 'd54fbbb3'}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 configuration: {set: {type: env, key: CHAOSBLINK_SET, default: "1"}}
 

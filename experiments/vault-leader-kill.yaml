@@ -6,7 +6,7 @@ description: >-
   read its secrets when it started.
 tags: [vault, raft, kill, default, one-component, leader-goes-once, leader-killed, held-then-undone, held-until-served]
 contributions: {reliability: high, availability: high, security: low}
-extensions: [{name: chaosblink, method: kill, round_takes_s: 45, written_out: 'ef14abe9'}]
+extensions: [{name: chaosblink, method: kill, round_takes_s: 25, written_out: 'ef14abe9'}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 # The rest is written out from methods/kill.yaml for BlinkChamber. Other platforms get their own timeouts.

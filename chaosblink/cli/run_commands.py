@@ -65,6 +65,7 @@ def _click_arguments(setting: Field[Any]) -> dict[str, Any]:
         "load": {"metavar": "RATE"},
         "known": {"metavar": "FILE"},
         "baseline_rates": {"hidden": True},
+        "created_platform": {"hidden": True, "is_flag": True},
         "experiments": {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiment_names},
         "var_files": {"multiple": True, "metavar": "FILE"},
     }

@@ -24,6 +24,8 @@ from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 DEFAULT_TAG = "default"
 """The tag of the experiments that run if the user names none."""
+ONCE_TAG = "default-once"
+"""The tag of the experiments that a default run adds on a platform that we have created, with one round each."""
 DEFAULT_ROUNDS = 3
 NEEDS_CLUSTER = "needs a cluster"
 STORM_IS_LOCAL = "a storm needs a local platform"
@@ -50,6 +52,8 @@ class Experiment:
     """The usual duration of a round, 0 if its `extensions` do not say."""
     rounds: int = DEFAULT_ROUNDS
     """How many rounds a run has by default."""
+    only_once: bool = False
+    """Whether it has one round whatever `--rounds` says, because a default run has added it (ONCE_TAG)."""
     also_used: tuple[str, ...] = ()
     """Further measuring clients to run, besides those of the stores and of the component under fault."""
     why_broken: str = ""
@@ -76,6 +80,10 @@ class Experiment:
     """Whether `--all` leaves it out."""
     platform_file_lacks: str = ""
     """What the user's platform file lacks for this experiment; empty if it lacks nothing."""
+
+    def rounds_in_run(self, asked_for: int | None) -> int:
+        """Return its number of rounds in a run with this `--rounds`."""
+        return 1 if self.only_once else asked_for or self.rounds
 
     @property
     def has_file(self) -> bool:

@@ -85,6 +85,8 @@ def choose_experiments(
         wanted = [each for each in generated.values() if not each.only_if_named]
     else:
         wanted = [each for each in generated.values() if DEFAULT_TAG in each.tags]
+        if options.created_platform:
+            wanted += selection.added_once(generated.values())
     runnable = [each for each in wanted if not refusals.what_file_lacks(each, parts)]
     if not runnable:
         return wanted  # so that the caller can say what the file lacks for each

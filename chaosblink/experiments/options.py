@@ -14,6 +14,7 @@ JUDGING_OPTIONS = (
     "deletes_data",
     "if_possible",
     "baseline_rates",
+    "created_platform",
 )
 """Options that change the exit code or the number of runs; the tests below `suites/` lack them."""
 
@@ -46,6 +47,8 @@ class Options:
     if_possible: bool = _option(False, "--if-possible", "Leave out named experiments that cannot run here.")
     baseline_rates: str | None = _option(None, "--baseline-rates", "")
     """The rates of `--baseline` as JSON, because a Job in a cluster cannot read that folder. `--help` hides it."""
+    created_platform: bool = _option(False, "--created-platform", "")
+    """Tells a Job that we have created the servers of its platform file, as `run --chart` does. It is hidden too."""
 
     @property
     def needs_all(self) -> bool:

@@ -50,6 +50,8 @@ class PlannedRound:
     """Why earlier starts of this round ended before their fault."""
     retimes: bool = False
     """Whether the machine was too slow to time the round that this one repeats. Its times then replace those."""
+    only_once: bool = False
+    """Whether its experiment has one round whatever `--rounds` says."""
 
 
 def shuffled_names(names: Iterable[str], seed: int | None) -> list[str]:
@@ -75,7 +77,7 @@ def plan_rounds(experiments: Iterable[Experiment], options: Options, platform_op
     """
     planned = []
     for each in in_run_order(experiments, options.seed):
-        rounds = range(1, (options.rounds or each.rounds) + 1)
+        rounds = range(1, each.rounds_in_run(options.rounds) + 1)
         wanted = rounds if options.only_round is None else [options.only_round]
         planned += [_plan_round(each, number, options, platform_options) for number in wanted]
     return planned
@@ -93,6 +95,7 @@ def _plan_round(experiment: Experiment, number: int, options: Options, platform_
         set=experiment.set_number or seeds.replica_set_of_round(options.seed, name, number),
         delay_ms=generator.randrange(LONGEST_DELAY_MS),
         command=command,
+        only_once=experiment.only_once,
     )
 
 

@@ -9,6 +9,7 @@ import random
 from collections.abc import Sequence
 from pathlib import Path
 
+from chaosblink.experiments.experiment import DEFAULT_TAG, ONCE_TAG
 from chaosblink.history import SHARDED_STORE
 from chaosblink.judgement import experiment_selection
 from chaosblink.system.locations import EXPERIMENTS_FOLDER
@@ -33,10 +34,10 @@ def draw_seed(named: Sequence[str]) -> int:
     fixing the set, so that the seeds of earlier runs still give the same plans.
     """
     tags = {name: labels.tags for name, labels in experiment_selection.labels_in(EXPERIMENTS_FOLDER).items()}
-    wanted = {Path(each).stem for each in named} or {name for name in tags if "default" in tags[name]}
+    wanted = {Path(each).stem for each in named} or {name for name in tags if {DEFAULT_TAG, ONCE_TAG} & {*tags[name]}}
     # An experiment's first tag is the store that it hits, and SHARDED_STORE is the only store with several sets.
     steered = [name for name in tags if name in wanted and SHARDED_STORE in tags[name][:1]]
-    steered.sort(key=lambda name: "default" not in tags[name])  # the default ones first
+    steered.sort(key=lambda name: DEFAULT_TAG not in tags[name])  # the default ones first
     while True:
         seed = random.randrange(SEEDS)
         if all(replica_set_of_round(seed, name, 1) == 1 for name in steered[:MOST_STEERED]):

@@ -6,11 +6,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from copy import deepcopy
 from dataclasses import replace
 
-from chaosblink.experiments.experiment import DEFAULT_TAG, Experiment
+from chaosblink.experiments.experiment import DEFAULT_TAG, ONCE_TAG, Experiment
 from chaosblink.experiments.experiment_file import find, read_installed
 from chaosblink.experiments.options import Options
 from chaosblink.experiments.storm_plan import LONGEST_STORM_S, WAVE_S
@@ -22,7 +22,7 @@ from chaosblink.system.terminal import align_columns
 
 
 def choose_installed(options: Options, warn: Callable[[str], None]) -> list[Experiment]:
-    """Return the experiments of a run: those that are named, else all, else those with the tag `default`.
+    """Return the experiments of a run: those that are named, else all, else the default ones.
 
     A broken file that has promises stays in the run, so that those promises cannot pass untested.
     """
@@ -37,10 +37,18 @@ def choose_installed(options: Options, warn: Callable[[str], None]) -> list[Expe
                 return each.name in promised
             return options.everything or DEFAULT_TAG in each.tags
 
-        return list(filter(is_wanted, read_installed(warn)))
+        installed = read_installed(warn)
+        wanted = list(filter(is_wanted, installed))
+        return wanted if options.everything else wanted + added_once(installed)
     experiments = find_named(options, lambda name_or_path: find(name_or_path, options.variables, options.var_files))
     check_used(options.variables, [each.file for each in experiments], warn, options.var_files)
     return experiments
+
+
+def added_once(experiments: Iterable[Experiment]) -> list[Experiment]:
+    """Return those that a default run adds on a platform that we have created."""
+    added = (each for each in experiments if ONCE_TAG in each.tags and DEFAULT_TAG not in each.tags)
+    return [replace(each, only_once=True) for each in added]
 
 
 def check_vars_have_experiment(options: Options) -> None:
@@ -80,6 +88,13 @@ def table(warn: Callable[[str], None], experiments: list[Experiment] | None = No
     rows = [("experiment", "default", "a round", "tags", "title")]
     for each in read_installed(warn) if experiments is None else experiments:
         if not each.why_broken:
-            tags = ", ".join(tag for tag in each.tags if tag != DEFAULT_TAG)
-            rows.append((each.name, "yes" if DEFAULT_TAG in each.tags else "", f"{each.round_s} s", tags, each.title))
+            tags = ", ".join(tag for tag in each.tags if tag not in (DEFAULT_TAG, ONCE_TAG))
+            rows.append((each.name, _in_default_run(each), f"{each.round_s} s", tags, each.title))
     return "\n".join(align_columns(rows))
+
+
+def _in_default_run(experiment: Experiment) -> str:
+    if DEFAULT_TAG in experiment.tags:
+        return "yes"
+    is_for_users_servers = not experiment.has_file
+    return "once" if ONCE_TAG in experiment.tags and not is_for_users_servers else ""

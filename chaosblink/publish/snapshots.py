@@ -81,6 +81,8 @@ def _figures_by_promise(
     with_replaced = [*in_force, *run_promises.replaced_promises(run.folder)]
     # Two runs are compared by the figures of the `sampled` promises.
     sampled = {promise.id for promise in in_force if get_checker(promise.checker).sampled}
+    # More rounds cannot be had of these, so only their verdicts are compared.
+    run_once = {entry["experiment"] for entry in run.plan.get("rounds", ()) if entry.get("only_once")}
     data_promises = {promise.id for promise in with_replaced if finds_data_damage(promise.checker)}
     outage_promises = {promise.id for promise in in_force if _measures_outage(promise.checker)}
     # In these experiments, a request that hangs without failing counts as an outage. Earlier releases counted only
@@ -96,7 +98,7 @@ def _figures_by_promise(
             verdict.bound,
             verdict.verdict,
             rounds=[*verdict.measured.rounds],
-            sampled=verdict.promise in sampled,
+            sampled=verdict.promise in sampled and verdict.experiment not in run_once,
             about_data=verdict.promise in data_promises,
             outage_rule=WITH_HELD if verdict.promise in outage_promises and verdict.experiment in counting_held else "",
         )

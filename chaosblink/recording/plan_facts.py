@@ -27,6 +27,7 @@ class PlanEntry(TypedDict, total=False):
     repeats: int | None  # the number of the round that this one retries
     retimes: bool  # it retries a round in which the machine was too slow, and may replace that round's late times
     false_starts: Sequence[str]  # why earlier starts of this round ended before their fault
+    only_once: bool  # a default run has added its experiment, which has one round whatever `--rounds` says
 
 
 class PlanFacts(TypedDict, total=False):

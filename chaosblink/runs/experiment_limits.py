@@ -51,4 +51,4 @@ def worst_case_duration_s(experiments: list[Experiment], parts: Parts, rounds: i
         recovery_s = parse_seconds(part.back_within) + parse_seconds(part.redundant_within)
         return each.storm_s + recovery_s + AROUND_FAULT_S  # `storm_s` is 0 unless it injects a series of random faults
 
-    return sum((rounds or each.rounds) * round_s(each) for each in experiments)
+    return sum(each.rounds_in_run(rounds) * round_s(each) for each in experiments)

@@ -5,7 +5,7 @@ description: >-
   are on the side of the partition on which writes can be lost.
 hits: [leader, follower, server]
 tags: [partition, one-component]
-leader_tags: [leader-returns]
+leader_tags: [default-once, leader-returns]
 other_tags: [leader-untouched]
 ends: after-the-failover
 configuration: {clients: false} # true cuts the clients off too

@@ -89,17 +89,26 @@ def test_every_experiment_is_judged_and_every_promise_names_experiments_that_are
 def test_the_default_experiments_are_those_of_the_main_job() -> None:
     kills = {"identity-node-kill": 2, "postgresql-primary-kill": 3, "redis-master-kill": 3, "vault-leader-kill": 3}
     planned = {"postgresql-switchover": 2, "redis-switchover": 2}
-    assert {one.name: one.rounds for one in selection.choose_installed(Options(), pytest.fail)} == kills | planned
+    partitions = {"postgresql-primary-isolate": 1, "redis-master-isolate": 1, "vault-leader-isolate": 1}
+
+    def rounds(asked_for=None, **options):
+        return {one.name: one.rounds_in_run(asked_for) for one in selection.choose_installed(Options(**options), print)}
+
+    assert rounds() == kills | planned | partitions
+    assert rounds(6) == dict.fromkeys(kills | planned, 6) | partitions
+    assert rounds(experiments=(*partitions,)) == dict.fromkeys(partitions, 3)
+    assert rounds(6, everything=True)["vault-leader-isolate"] == 6
 
 
 def test_the_list_shows_each_experiment_with_its_default_flag_and_duration() -> None:
     lines = selection.table(pytest.fail).splitlines()
     assert len(lines) == 1 + len(EVERY)
     [vault] = [line for line in lines if line.startswith("vault-leader-kill ")]
-    assert vault.split()[:4] == ["vault-leader-kill", "yes", "45", "s"]
+    assert vault.split()[:4] == ["vault-leader-kill", "yes", "25", "s"]
     assert vault.endswith("The Vault leader is killed")
     [edge] = [line for line in lines if line.startswith("edge-kill ")]
     assert "yes" not in edge
+    assert ["vault-leader-isolate", "once"] in [line.split()[:2] for line in lines]
 
 
 def test_a_fault_the_platform_does_not_allow_is_not_run_and_says_why(tmp_path) -> None:

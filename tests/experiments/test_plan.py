@@ -68,10 +68,8 @@ def test_a_round_is_repeated_with_the_values_of_a_platform_that_is_removed(given
 def test_with_a_new_seed_even_one_round_hits_the_set_of_the_cache(named: tuple[str, ...]) -> None:
     chosen = [each for each in selection.choose_installed(Options(named), pytest.fail) if each.component == "redis"]
     for _ in range(5):
-        assert [p.set for p in plan.plan_rounds(chosen, Options(named, rounds=1).with_seed_and_known_failures())] == [
-            1,
-            1,
-        ]
+        planned = plan.plan_rounds(chosen, Options(named, rounds=1).with_seed_and_known_failures())
+        assert [each.set for each in planned] == [1] * len(chosen)
 
 
 def test_the_seed_of_a_stored_run_still_hits_the_same_sets() -> None:

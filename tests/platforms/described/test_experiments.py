@@ -38,6 +38,13 @@ def test_by_default_only_leaders_are_killed_and_nothing_else_is_listed(tmp_path)
     assert found["nothing-acknowledged-is-lost"].arguments["copies"] == {"postgresql": 5}
 
 
+def test_the_leader_of_a_platform_that_we_have_created_is_also_cut_off_once(tmp_path):
+    parts = platform_file.read(written(tmp_path, SHOP))
+    chosen = file_choice.choose_experiments(parts, Options(created_platform=True))
+    rounds = {each.name: each.rounds_in_run(5) for each in chosen}
+    assert rounds == {"postgresql-primary-kill": 5, "postgresql-primary-isolate": 1}
+
+
 def test_the_released_names_of_test_cases_stay(tmp_path):
     names = {each.id: each.case_name for each in promised(tmp_path, SHOP + IDENTITY).values()}
     assert names["postgresql-writes-within"] == "Writes succeed again in time after the PostgreSQL primary is killed"

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 from blinkchamber.own_chart.cluster import KindCluster
@@ -49,6 +50,7 @@ def run_experiments(
     `amend_folders` may add to the folders once they are downloaded. `repeat_with` has the options that repeat the
     installation.
     """
+    options = replace(options, created_platform=True)
     entries = platform_file.read(platform_path)
     folders: list[Path] = []
     resolved = resolver.choose(options, entries, progress)
