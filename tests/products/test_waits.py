@@ -28,6 +28,12 @@ def test_settings_that_are_left_out_have_the_products_defaults():
     assert ranges(waits.pgpool_waits(PGPOOL)) == [(1500, 30_000, "health_check_period")]
 
 
+def test_repmgr_also_sits_out_a_timeout_for_each_attempt_if_the_primary_is_silent():
+    refusing, silent = waits.repmgr_waits(dict(parse_lines(f"{REPMGR}conninfo='host=db connect_timeout=2'\n")))
+    assert (refusing.most_ms, refusing.after) == (27_000, "")
+    assert (silent.most_ms, silent.after) == (41_000, "silence")
+
+
 @pytest.mark.parametrize(
     "found",
     [

@@ -48,6 +48,7 @@ PEER_TIMEOUT_MS = 2000.0
 _MIN_TTL_S = 20
 """Seconds to which Patroni raises a lower `ttl`, although it still shows the stored one. Version 3.0 does not."""
 _EDIT_CONFIG_ADVICE = "Change it with patronictl's edit-config, which needs no restart"
+_CONNECT_TIMEOUT = re.compile(r"\bconnect_timeout\s*=\s*(\d+)")
 _OWN_PID_FILE = re.compile(r"/postmaster\.pid$|/run/postgresql/")
 
 _OF_ONE_BACKEND = re.compile(r"(?P<general>health_check_(?:period|max_retries|retry_delay))\d+")
@@ -163,13 +164,13 @@ def _until_restarts_end(start_timeout: float, loop_wait: float) -> FailoverWait:
 
 
 def repmgr_waits(settings: Mapping[str, str]) -> Iterator[FailoverWait]:
-    """Yield the wait for a primary that refuses connections, from the settings of a repmgr.conf."""
+    """Yield the waits for a primary that refuses connections and for a silent one, from a repmgr.conf."""
     if settings.get("failover") != "automatic":
         return
     live = REPMGR_DEFAULTS | {name: int(value) for name, value in settings.items() if value.isdecimal()}
     attempts, apart_s = live["reconnect_attempts"], live["reconnect_interval"]
     pauses_ms = 1000 * apart_s * max(attempts - 1, 0)  # repmgrd does not pause after its last attempt
-    yield FailoverWait(
+    retries = FailoverWait(
         LEADER_STAGE,
         least_ms=pauses_ms,
         most_ms=pauses_ms + 1000 * live["monitor_interval_secs"],
@@ -177,6 +178,16 @@ def repmgr_waits(settings: Mapping[str, str]) -> Iterator[FailoverWait]:
         settings=("reconnect_attempts", "reconnect_interval"),
         limit="Give every repmgr.conf the same values, and send each repmgrd a SIGHUP",
     )
+    yield retries
+    if timeout := _CONNECT_TIMEOUT.search(settings.get("conninfo", "")):
+        timeout_s = int(timeout[1])
+        yield replace(
+            retries,
+            most_ms=retries.most_ms + 1000 * timeout_s * (attempts + 1),  # the check before the attempts times out too
+            says=f"{retries.says}, and waits {timeout_s} s for each answer",
+            settings=(*retries.settings, "connect_timeout"),
+            after="silence",
+        )
 
 
 def pgpool_waits(shown: Mapping[str, str]) -> Iterator[FailoverWait]:
