@@ -1,4 +1,4 @@
-"""Shows the progress of a chaos run in the terminal: the current round, the time left, and each experiment's result.
+"""Shows the progress of a chaos run in the terminal: the current round, the time left, and each fault's row.
 
 A round is one repetition of an experiment, and a promise is an assertion about that experiment.
 """
@@ -8,9 +8,13 @@ from __future__ import annotations
 import math
 import os
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from statistics import fmean
 from textwrap import shorten
 from time import monotonic
+from typing import NamedTuple
 
 from rich.console import Console
 from rich.progress import Progress, ProgressColumn, SpinnerColumn, Task, TextColumn, TimeElapsedColumn
@@ -19,8 +23,13 @@ from rich.table import Column, Table
 from rich.text import Text
 
 from chaosblink.judgement.checkers.facts import format_duration
+from chaosblink.recording.recorded_run import read_run
 from chaosblink.recording.verdicts import NOT_RUN, PASS, Verdict
+from chaosblink.report.overview.judged_run import gather_judged_run
+from chaosblink.report.rounds.figures import measure_run
+from chaosblink.report.terminal import PIPE_WIDTH
 from chaosblink.report.terminal_style import COLOURS, MAX_REASON_LENGTH, indented
+from chaosblink.report.terminal_table import GrowingTable
 from chaosblink.report.wording import VERDICT_SYMBOLS, experiment_title
 from chaosblink.system.environment import MAILBOX_VARIABLE
 from chaosblink.system.terminal import is_verbose
@@ -40,43 +49,64 @@ class RoundLine(str):
     planned = True
 
 
-class RunBar(ProgressColumn):
-    """The bar for a whole run. Each round is expected to take its usual time, scaled as the finished ones were."""
+class _TimedRound(NamedTuple):
+    experiment: str
+    seconds: float
 
-    def __init__(self, rounds: Iterable[tuple[str, int]], clock: Callable[[], float] = monotonic) -> None:
+
+class RunBar(ProgressColumn):
+    """The bar for a whole run. A round is expected to take as long as the finished ones of its experiment.
+
+    If there are none, it is expected to take its usual time, scaled as all finished rounds were.
+    """
+
+    def __init__(self, rounds: Sequence[tuple[str, int]], clock: Callable[[], float] = monotonic) -> None:
         """`rounds` has the experiment and the usual seconds of each planned round."""
         super().__init__()
         self._clock = clock
-        self._rounds_ahead = [(experiment, usual_s or _DEFAULT_ROUND_S) for experiment, usual_s in rounds]
-        self._usual_s_by_experiment = dict(self._rounds_ahead)
+        self._ahead = [experiment for experiment, _ in rounds]
+        self._usual_s = defaultdict(lambda: _DEFAULT_ROUND_S, {name: usual_s for name, usual_s in rounds if usual_s})
         self._run_began = clock()
         self._round_began = self._run_began
-        self._finished_usual_s = 0  # of all finished rounds together
-        self._current_usual_s = 0
+        self._current = ""
+        self._finished: list[_TimedRound] = []
 
     def begin(self, experiment: str, planned: bool = True) -> None:
         """Note that a round begins. The rounds that were planned before it will not run any more."""
-        self._round_began = self._clock()
-        self._finished_usual_s += self._current_usual_s
-        self._current_usual_s = self._usual_s_by_experiment.get(experiment, _DEFAULT_ROUND_S)
-        this_round = (experiment, self._current_usual_s)
-        if planned and this_round in self._rounds_ahead:
-            del self._rounds_ahead[: self._rounds_ahead.index(this_round) + 1]
+        now = self._clock()
+        if self._current:
+            self._finished.append(_TimedRound(self._current, now - self._round_began))
+        self._current, self._round_began = experiment, now
+        if planned and experiment in self._ahead:
+            del self._ahead[: self._ahead.index(experiment) + 1]
 
     def left_s(self) -> float:
-        """Estimate the seconds until the run ends."""
-        slowdown = (self._round_began - self._run_began) / self._finished_usual_s if self._finished_usual_s else 1
-        done_s = min(self._clock() - self._round_began, _MAX_SHARE_DONE * slowdown * self._current_usual_s)
-        ahead_usual_s = sum(usual_s for _, usual_s in self._rounds_ahead)
-        return slowdown * (self._current_usual_s + ahead_usual_s) - done_s
+        """Estimate the seconds until the last round ends."""
+        timed = self._finished
+        current_s = self._expected_s(self._current, timed)
+        done_s = self._clock() - self._round_began
+        if done_s > current_s:  # an overdue round already shows that the estimate was too low
+            timed = [*timed, _TimedRound(self._current, done_s)]
+        ahead_s = sum(count * self._expected_s(name, timed) for name, count in Counter(self._ahead).items())
+        return current_s - min(done_s, _MAX_SHARE_DONE * current_s) + ahead_s
+
+    def _expected_s(self, experiment: str, timed: Sequence[_TimedRound]) -> float:
+        if own_s := [each.seconds for each in timed if each.experiment == experiment]:
+            return fmean(own_s)
+        usual_s = sum(self._usual_s[each.experiment] for each in timed)
+        slowdown = sum(each.seconds for each in timed) / usual_s if timed else 1
+        return slowdown * self._usual_s[experiment]
+
+    def left_text(self) -> str:
+        """Return a text such as `~4 min left`."""
+        return f"~{math.ceil(self.left_s() / 60)} min left"
 
     def render(self, task: Task) -> Table:  # noqa: ARG002
         """Draw the bar and the minutes that are left."""
         spent_s = self._clock() - self._run_began
-        left_s = self.left_s()
         grid = Table.grid(padding=(0, 1))
-        bar = ProgressBar(total=spent_s + left_s, completed=spent_s, width=12)
-        grid.add_row(bar, f"~{math.ceil(left_s / 60)} min left")
+        bar = ProgressBar(total=spent_s + self.left_s(), completed=spent_s, width=12)
+        grid.add_row(bar, self.left_text())
         return grid
 
 
@@ -105,10 +135,14 @@ class ProgressDisplay:
         )
         self._current_round = ""
         self._bar = RunBar([])
+        self._table: GrowingTable | None = None
 
-    def expect(self, rounds: Iterable[tuple[str, int]]) -> None:
+    def expect(self, rounds: Sequence[tuple[str, int]]) -> None:
         """Add a bar with the time left, given the experiment and the usual seconds of each planned round."""
         self._bar = RunBar(rounds)
+        experiments = {experiment for experiment, _ in rounds}
+        if len(experiments) > 1:  # the row of a single experiment would stand right above the summary, which has it
+            self._table = GrowingTable(map(self._title, experiments))
         text_column = self._status_line.columns[-1]
         self._status_line.columns = SpinnerColumn(), self._bar, text_column
 
@@ -117,26 +151,26 @@ class ProgressDisplay:
         experiment, colon, rest = message.partition(": ")
         text = f"{self._title(experiment)}{colon}{rest}"
         is_step = message.startswith(" ")
-        if self._has_status_line and isinstance(message, RoundLine):
-            self.close()
-            self._current_round = text
-            self._bar.begin(experiment, message.planned)
-            self._status_line.add_task(text, total=None)
-            self._status_line.start()
+        if isinstance(message, RoundLine):
+            starts_again = text == self._current_round
+            self._bar.begin(experiment, message.planned and not starts_again)
+            self._show_round(text)
         elif not is_step or (is_verbose() and not self._has_status_line):
             self._console.print(Text(text))
         elif self._status_line.task_ids:
             description = f"{self._current_round}, {text.strip()}"
             self._status_line.update(self._status_line.task_ids[0], description=description)
 
-    def decided(self, verdicts: Sequence[Verdict]) -> None:
-        """Count the kept promises of an experiment that has ended, and list them all with `--verbose`."""
+    def decided(self, verdicts: list[Verdict], run: Path) -> None:
+        """Show the row of an experiment that has ended, or else count its kept promises. `--verbose` lists them all."""
         self.close()
         judged = sum(verdict.verdict != NOT_RUN for verdict in verdicts)
         if not judged:
             return
-        kept = sum(verdict.verdict == PASS for verdict in verdicts)
-        self._console.print(Text(f"{self._title(verdicts[0].experiment)}: {kept} of {judged} promises kept", "bold"))
+        if not self._print_row(verdicts, run):
+            kept = sum(verdict.verdict == PASS for verdict in verdicts)
+            title = self._title(verdicts[0].experiment)
+            self._console.print(Text(f"{title}: {kept} of {judged} promises kept", "bold"))
         if is_verbose():
             self._list_promises(verdicts)
 
@@ -145,6 +179,32 @@ class ProgressDisplay:
         if self._status_line.task_ids:
             self._status_line.stop()
             self._status_line.remove_task(self._status_line.task_ids[0])
+
+    def _show_round(self, text: str) -> None:
+        previous, self._current_round = self._current_round, text
+        if self._has_status_line:
+            self.close()
+            self._status_line.add_task(text, total=None)
+            self._status_line.start()
+            return
+        if self._table and not is_verbose():  # the rows must stand out, so indent the line and name each fault once
+            title, _, which_round = text.rpartition(": ")
+            text = f"  {which_round if previous.startswith(f'{title}: ') else text}"
+        self._console.print(Text(f"{text}, {self._bar.left_text()}"))
+
+    def _print_row(self, verdicts: list[Verdict], run: Path) -> bool:
+        """Print the row that the summary will have for these verdicts' experiment, and return whether there is one."""
+        if not self._table:
+            return False
+        experiment = verdicts[0].experiment
+        width = self._console.width if sys.stdout.isatty() else PIPE_WIDTH
+        try:
+            recorded, figures = measure_run(read_run(run, only=experiment))
+            fault = gather_judged_run(recorded, verdicts, figures).faults[experiment]
+            self._console.print(*self._table.add(fault, width), width=width)
+        except Exception:  # the run must go on; its report reads the same files, and says what is wrong with them
+            return False
+        return True
 
     def _list_promises(self, verdicts: Sequence[Verdict]) -> None:
         """Print each promise with its worst time. Those that failed for the same reason are followed by it once."""

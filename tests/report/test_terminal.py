@@ -1,4 +1,4 @@
-"""What a chaos run prints: its rounds, then the promises they decided."""
+"""What a chaos run prints: its rounds, then the row or the promises that they decided."""
 
 from __future__ import annotations
 
@@ -7,12 +7,25 @@ import pty
 import re
 import subprocess
 import sys
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
 
 import pytest
+from rich.console import Console
 
-from chaosblink.report.progress import ProgressDisplay
+from chaosblink.judgement.verdicts import by_experiment, judge
+from chaosblink.publish.outputs import write_report
+from chaosblink.recording.verdicts import NOT_RUN
+from chaosblink.report.cells import Cell
+from chaosblink.report.overview.fault_row import FaultRow
+from chaosblink.report.overview.summary import read_summary
+from chaosblink.report.progress import ProgressDisplay, RoundLine, RunBar
+from chaosblink.report.terminal_table import GrowingTable, fault_table
+from tests.support import synthetic_run
 
 RUN = """
+from pathlib import Path
 from chaosblink.recording.verdicts import Measured, Verdict
 from chaosblink.report.progress import ProgressDisplay, RoundLine
 
@@ -28,8 +41,8 @@ terminal.show("  reading every store on every server")
 terminal.show(RoundLine("vault-leader-kill: round 2 of 2"))
 late = "round 1: [bold]late[/bold]"
 votes, leads = verdict("It votes", "fail", late), verdict("It leads", "fail", late)
-terminal.decided([votes, verdict("Vault writes", "pass"), leads])
-terminal.decided([verdict("It needs a cluster", "not run")])
+terminal.decided([votes, verdict("Vault writes", "pass"), leads], Path())
+terminal.decided([verdict("It needs a cluster", "not run")], Path())
 terminal.show(RoundLine("vault-leader-kill: round 1 of 1"))
 terminal.close()
 """
@@ -38,7 +51,13 @@ terminal.close()
 def test_a_pipe_gets_a_line_for_each_round_and_each_experiment() -> None:
     done = subprocess.run([sys.executable, "-c", RUN], capture_output=True, text=True, check=True)
     said = [line.removeprefix("The Vault leader is killed: ") for line in done.stdout.splitlines()]
-    assert said == ["seed 7, 2 rounds", "round 1 of 2", "round 2 of 2", "1 of 3 promises kept", "round 1 of 1"]
+    assert said == [
+        "seed 7, 2 rounds",
+        "round 1 of 2, ~2 min left",
+        "round 2 of 2, ~1 min left",
+        "1 of 3 promises kept",
+        "round 1 of 1, ~1 min left",
+    ]
 
 
 def test_a_verbose_run_prints_every_step_and_every_promise(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -47,15 +66,15 @@ def test_a_verbose_run_prints_every_step_and_every_promise(monkeypatch: pytest.M
     assert done.stderr == ""
     assert done.stdout.splitlines() == [
         "seed 7, 2 rounds",
-        "The Vault leader is killed: round 1 of 2",
+        "The Vault leader is killed: round 1 of 2, ~2 min left",
         "  reading every store on every server",
-        "The Vault leader is killed: round 2 of 2",
+        "The Vault leader is killed: round 2 of 2, ~1 min left",
         "The Vault leader is killed: 1 of 3 promises kept",
         "  ✗ It votes (2.7 s)",
         "  ✗ It leads (2.7 s)",
         "    round 1: [bold]late[/bold]",
         "  ✓ Vault writes (2.7 s)",
-        "The Vault leader is killed: round 1 of 1",
+        "The Vault leader is killed: round 1 of 1, ~1 min left",
     ]
 
 
@@ -93,3 +112,109 @@ def test_a_round_has_the_title_of_the_experiment_that_runs(capsys: pytest.Captur
     terminal = ProgressDisplay({"postgresql-new-leader-dies": "Two primaries are killed"})
     terminal.show("postgresql-new-leader-dies: round 1 of 1")
     assert capsys.readouterr().out == "Two primaries are killed: round 1 of 1\n"
+
+
+@pytest.fixture(scope="module")
+def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = synthetic_run.build(tmp_path_factory.mktemp("run"), ["vault-leader-kill", "redis-master-kill"], rounds=1)
+    write_report(folder)
+    return folder
+
+
+def show_rows(run: Path) -> None:
+    verdicts = by_experiment(judge(run))
+    terminal = ProgressDisplay()
+    terminal.expect([(experiment, 60) for experiment in verdicts])
+    for own in verdicts.values():
+        terminal.decided(own, run)
+
+
+def test_the_rows_are_those_of_the_summary_under_one_heading(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    Console(width=80).print(*fault_table(read_summary(run).faults, 80))
+    in_summary = capsys.readouterr().out
+    show_rows(run)
+    shown = capsys.readouterr().out
+    assert sorted(shown.split()) == sorted(in_summary.split()), "only their order and their line breaks may differ"
+    assert max(map(len, shown.splitlines())) <= 80
+
+
+def test_a_row_that_cannot_be_worded_gives_way_to_a_count(
+    run: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("chaosblink.report.progress.measure_run", lambda _: 1 / 0)
+    show_rows(run)
+    assert [line.endswith(" promises kept") for line in capsys.readouterr().out.splitlines()] == [True, True]
+
+
+def grown(*faults: FaultRow) -> list[str]:
+    table, console = GrowingTable(fault.title for fault in faults), Console(width=80)
+    with console.capture() as printed:
+        for fault in faults:
+            console.print(*table.add(fault, 80))
+    return printed.get().splitlines()
+
+
+def test_long_titles_and_figures_move_no_column(run: Path) -> None:
+    usual = read_summary(run).faults[0]
+    long = replace(usual, title="A long title " * 5, writes=replace(usual.writes, figure="never came back at all"))
+    _, heading, *rows = grown(usual, long, usual)
+    assert [row.rindex("none") for row in rows if "none" in row] == [heading.index("lost")] * 3
+    assert max(map(len, rows)) <= 80
+
+
+def test_only_a_new_column_brings_a_new_heading(run: Path) -> None:
+    usual = read_summary(run).faults[0]
+    without_logins = replace(usual, logins=Cell("", "", NOT_RUN, is_measured=False))
+    headings = [line for line in grown(without_logins, usual, without_logins) if "writes down" in line]
+    assert ["logins down" in heading for heading in headings] == [False, True]
+
+
+def test_between_the_rows_a_log_names_each_fault_once(capsys: pytest.CaptureFixture[str]) -> None:
+    terminal = ProgressDisplay({"a": "First", "b": "Second"})
+    terminal.expect([("a", 50), ("a", 50), ("b", 50)])
+    for line in ("a: round 1 of 2", "a: round 2 of 2", "b: round 1 of 1"):
+        terminal.show(RoundLine(line))
+    shown = [line.partition(", ~")[0] for line in capsys.readouterr().out.splitlines()]
+    assert shown == ["  First: round 1 of 2", "  round 2 of 2", "  Second: round 1 of 1"]
+
+
+def test_a_large_loss_is_not_cut_in_two(run: Path) -> None:
+    usual = read_summary(run).faults[0]
+    assert "1,234,567" in grown(replace(usual, data=replace(usual.data, figure="1,234,567")))[2]
+
+
+def test_a_round_that_starts_again_is_not_taken_for_the_next(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now = 0
+    monkeypatch.setattr("chaosblink.report.progress.RunBar", partial(RunBar, clock=lambda: now))
+    terminal = ProgressDisplay()
+    terminal.expect([("a", 60)] * 3)
+    terminal.show(RoundLine("a: round 1 of 3"))
+    now = 60
+    terminal.show(RoundLine("a: round 1 of 3"))
+    assert capsys.readouterr().out.count("~3 min left") == 2
+
+
+@pytest.mark.parametrize("factor", [0.1, 0.5, 5])
+def test_the_time_left_is_right_after_one_round_at_any_pace(factor: float) -> None:
+    rounds = [("a", 40)] + [("b", 60)] * 3 + [("c", 100)] * 2
+    now, end = 0.0, factor * 420
+    bar = RunBar(rounds, lambda: now)
+    for experiment, usual_s in rounds:
+        bar.begin(experiment)
+        assert now == 0 or bar.left_s() == pytest.approx(end - now)
+        now += factor * usual_s
+
+
+def test_an_experiments_own_rounds_and_an_overdue_one_correct_the_time_left() -> None:
+    now = 0
+    bar = RunBar([("a", 60)] + [("b", 60)] * 10, lambda: now)
+    bar.begin("a")
+    now = 20
+    bar.begin("b")
+    assert bar.left_s() == 200
+    now = 120
+    assert bar.left_s() == pytest.approx(900, abs=2)
+    bar.begin("b")
+    assert bar.left_s() == 900
