@@ -159,11 +159,12 @@ def _table(results: Results) -> str:
     return "\n".join([caption, "", lines[0], "|---" * (len(CELLS) + 1) + "|", *lines[1:]])
 
 
-def _rounds(results: Results) -> str:
+def count_rounds(results: Results) -> str:
+    """Return in how many rounds the fault took effect."""
     return str(sum(one.recorded.t0 is not None for each in results for one in each.figures.rounds))
 
 
-def _without_writes(results: Results) -> str:
+def writes_down(results: Results) -> str:
     """Return the median and the worst round, those that did not count included, and the bound."""
     found = [downtimes_worst_first(each.judged, each.figures.rounds)[0] for each in results]
     rounds = [away for each in found for away in (*each.rounds, *each.not_counted)]
@@ -175,7 +176,8 @@ def _without_writes(results: Results) -> str:
     return f"{said} ({limit})" if limit else said
 
 
-def _without_logins(results: Results) -> str:
+def logins_down(results: Results) -> str:
+    """Return the median and the worst round, and the bound."""
     every = [logins_cell(login_impact(each.judged, [one])).figures for each in results for one in each.figures.rounds]
     times = [ms for figures in every if (ms := figures.get("down")) is not None]
     if not times:
@@ -193,7 +195,7 @@ def _median_and_worst(times: Sequence[float], all_ended: bool) -> str:
 
 def _pooled(results: Results) -> tuple[list[Verdict], list[RoundFigures]]:
     """Return the verdicts and rounds of all runs in which the fault hit."""
-    hit = [each for each in results if _rounds([each]) != "0"]
+    hit = [each for each in results if count_rounds([each]) != "0"]
     return [verdict for each in hit for verdict in each.judged], [one for each in hit for one in each.figures.rounds]
 
 
@@ -216,9 +218,9 @@ def _only_redis(results: Results) -> bool:
 
 
 CELLS: dict[str, Callable[[Results], str]] = {
-    "rounds": _rounds,
-    "writes down: median / worst (limit)": _without_writes,
-    "logins down": _without_logins,
+    "rounds": count_rounds,
+    "writes down: median / worst (limit)": writes_down,
+    "logins down": logins_down,
     "failed logins": _logins,
     "writes lost": _lost,
     "runs": lambda results: _tally(each.outcome for each in results),

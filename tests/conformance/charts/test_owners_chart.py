@@ -7,14 +7,7 @@ import pytest
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("has_helm")]
 REPAIR = Path(__file__).parents[3] / "platform/upstream/owner-chart/repair.yaml"
-RENDERS = r"""
-mailu: {enabled: false}
-videoStorage: {enabled: true}
-zitadel: {zitadel: {masterkeySecretName: zitadel-masterkey}}
-postgresql-ha:
-  postgresql: {podAnnotations: &escaped {vault.hashicorp.com/agent-inject-template-POSTGRES_PASSWORD: "{{`{{ . }}`}}"}}
-  pgpool: {podAnnotations: *escaped}
-"""
+RENDERS = REPAIR.with_name("renders.yaml")
 FINDINGS = {
     "vault-storage": "Consul",
     "vault-auto-unseal": "no `seal`",
@@ -38,9 +31,8 @@ def production() -> list[str]:
 
 
 @pytest.fixture
-def renders(tmp_path: Path) -> list[str]:
-    (tmp_path / "renders.yaml").write_text(RENDERS)
-    return ["-f", str(tmp_path / "renders.yaml")]
+def renders() -> list[str]:
+    return ["-f", str(RENDERS)]
 
 
 @pytest.fixture
