@@ -17,7 +17,6 @@ from chaoslib.configuration import load_configuration
 
 from chaosblink import actions
 from chaosblink.experiments.experiment_environment import OUR_VARIABLE_PREFIX
-from chaosblink.faults.drain import WITHOUT
 from chaosblink.injection import arguments, step_checks
 from chaosblink.injection.staged import StagedPlan
 from chaosblink.platforms import PlatformError, selectors
@@ -128,7 +127,7 @@ def _selector_mistake(victim: str, deferred: set[str]) -> str:
         return f"{victim} needs a value: add it to `configuration`, or use --var {unset[0]}=..." if unset else ""
     if victim in ("", selectors.CONTROL_PLANE):
         return ""
-    selector = victim.partition(WITHOUT)[0]  # a drain's victim may go on with `without OTHER/*`
+    selector = victim.partition(selectors.WITHOUT)[0]  # a drain's victim may go on with `without OTHER/*`
     return selectors.why_invalid(selector)
 
 

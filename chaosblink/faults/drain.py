@@ -13,12 +13,10 @@ from chaosblink.faults.pods import Departures, PodFault, snapshot_pod
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.api import Json, NotFound
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
-from chaosblink.platforms.selectors import resolve
+from chaosblink.platforms.selectors import WITHOUT, resolve
 from chaosblink.recording.traits import Traits
 from chaosblink.waiting import until
 
-WITHOUT = " without "
-"""Separates a selector from those of the servers that the node must not carry."""
 DRAIN_TIMEOUT_S = 120.0
 """A pod ends within its grace period; one protected by a budget waits until another is ready elsewhere."""
 REPLACING_OWNERS = ("ReplicaSet", "StatefulSet")

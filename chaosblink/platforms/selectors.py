@@ -23,6 +23,8 @@ CONTROL_PLANE = "control-plane"
 """Selects the node with the cluster's API, not an instance. Only for faults of whole nodes."""
 AND = " and "
 """Joins the selectors of single instances that one fault hits together."""
+WITHOUT = " without "
+"""Separates a selector from those of the servers that a drained node must not carry."""
 PATTERN = re.compile(
     r"(?P<component>[a-z]+|servers\.[a-z0-9-]+)/(?P<role>[a-z]+|\*)(@(?P<set>[0-9]+))?(:(?P<count>[1-9]))?"
 )

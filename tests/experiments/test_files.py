@@ -14,11 +14,10 @@ from chaosblink.clients.workload import bystander_paths, focus_paths
 from chaosblink.experiments import experiment, experiment_file, for_platform, methods, refusals, selection
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import Options
-from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import Needs
 from chaosblink.judgement import experiment_selection, promises
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN
+from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN, WITHOUT
 from chaosblink.system.locations import EXPERIMENTS_FOLDER
 
 IN_NAMESPACES = [name for name in faults.names() if faults.needs(name) is Needs.NAMESPACES]
