@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Iterator, Mapping
-from copy import deepcopy
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -100,8 +100,16 @@ def read_entries(file: Path) -> list[dict[str, Any]]:
     """Return the entries of a file with all their keys; PromiseError for an invalid one."""
     text = text_files.read_text(file)
     if text not in _VALID_ENTRIES_BY_TEXT:
-        _VALID_ENTRIES_BY_TEXT[text] = _validate_file(yaml_files.parse_yaml(text, file), file)
-    return deepcopy(_VALID_ENTRIES_BY_TEXT[text])
+        _VALID_ENTRIES_BY_TEXT[text] = _validate_file(_parse(text, file), file)
+    return [dict(entry) for entry in _VALID_ENTRIES_BY_TEXT[text]]
+
+
+def _parse(text: str, file: Path) -> Any:
+    """Return a file's content. A run's copy is JSON, which is much quicker to read as such than as YAML."""
+    if file.name == PROMISES:
+        with suppress(text_files.FileError, RecursionError):
+            return text_files.read_json(file)
+    return yaml_files.parse_yaml(text, file)
 
 
 def _validate_file(content: Any, file: Path) -> list[dict[str, Any]]:

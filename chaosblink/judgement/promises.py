@@ -72,7 +72,21 @@ def for_own_experiments() -> list[Promise]:
     """Return the extra promises for an experiment that no promise names."""
     entries = [entry for entry in builtin_entries() if entry["id"] == "own-steady-state"]
     entries += [entry for file in builtin_files() for entry in file.get("for_own_experiments", ())]
-    return [Promise(**{key: entry[key] for key in entry if key != "applies_to"}, experiments=[]) for entry in entries]
+    return [*map(_without_experiments, entries)]
+
+
+def _without_experiments(entry: dict[str, Any]) -> Promise:
+    return Promise(**{key: entry[key] for key in entry if key not in ("applies_to", "experiments")}, experiments=[])
+
+
+def _installed_files() -> list[Path]:
+    return [each.PROMISES for each in plugins.load_all("promises").values()]
+
+
+def installed_bounds(target: str) -> dict[str, float | None]:
+    """Return the installed platform's bounds on a target by id. Unlike `load`, this reads no experiment."""
+    entries = (entry for file in _installed_files() for entry in read_entries(file))
+    return {entry["id"]: _without_experiments(entry).on(target).bound for entry in entries}
 
 
 def load(path: Path | None = None) -> list[Promise]:
@@ -80,7 +94,7 @@ def load(path: Path | None = None) -> list[Promise]:
 
     PromiseError if one names an unknown experiment or applies to none.
     """
-    files = [path] if path else [each.PROMISES for each in plugins.load_all("promises").values()]
+    files = [path] if path else _installed_files()
     return [
         promise
         for file in files

@@ -71,7 +71,7 @@ def describe_promises_in_force(run: Path, target: str) -> str:
     if source := stored_promises.source_of_asked(run):
         return f"{source}, as asked for; the run's own are in {PROMISES}"
     try:
-        today = {promise.id: promise.on(target).bound for promise in promises.load()}
+        today = promises.installed_bounds(target)
     except text_files.FileError:
         today = {}
     bounds = {promise.id: promise.on(target).bound for promise in promises_in_force(run)}

@@ -10,6 +10,7 @@ from functools import cache
 from typing import Any
 
 from chaosblink.system.misplaced_secrets import looks_harmless
+from chaosblink.system.quick_schema import plainly_fits
 from chaosblink.system.redaction import redacted_values
 from chaosblink.system.secret_patterns import REDACTION_MARK
 
@@ -24,6 +25,8 @@ def schema_problems(content: Any, schema: Schema, partial: bool = False) -> Iter
     The hint is the `description` in the schema, or else the library's message. With `partial`, required keys may be
     missing. A refused value is quoted only if it is plain words, because it may be a misplaced secret.
     """
+    if plainly_fits(content, schema):
+        return
     for error in _validator_class()(schema).iter_errors(content):
         dotted_key = ".".join(str(key) if str(key).isprintable() else repr(key) for key in error.absolute_path)
         written = json.dumps(error.instance, ensure_ascii=False, default=str)
