@@ -18,6 +18,7 @@ from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from itertools import takewhile
+from operator import attrgetter
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
@@ -142,6 +143,13 @@ class Operation:
     def writes(self) -> bool:
         """Whether it stores something that a final read can find; a login, a `read` and a `deliver` do not."""
         return self.op not in ("login", "read", "deliver")
+
+    def on_path(self, path: str) -> Operation:
+        """Return the same operation under another path. `dataclasses.replace` takes twice as long."""
+        return Operation(path, *_FIELDS_AFTER_PATH(self))
+
+
+_FIELDS_AFTER_PATH = attrgetter(*Operation.__match_args__[1:])
 
 
 @dataclass(frozen=True, slots=True)
@@ -287,7 +295,7 @@ def read_operations(file: Path) -> list[Operation]:
     for number, op in enumerate(operations, start=1):
         if op.outcome not in ("ok", "fail", "unknown"):
             raise HistoryError(f"{file.name}, line {number}: the outcome is not ok, fail or unknown")
-        has_times = isinstance(op.start, int | float) and isinstance(op.end, int | float)
+        has_times = isinstance(op.start, (int, float)) and isinstance(op.end, (int, float))
         if not has_times or op.end < op.start:
             raise HistoryError(f"{file.name}, line {number}: the operation does not end after its start")
     return operations
@@ -295,7 +303,7 @@ def read_operations(file: Path) -> list[Operation]:
 
 def read_events(file: Path) -> list[Event]:
     """Return every complete line of a timeline, in order of time. HistoryError on a foreign line."""
-    return sorted(_read_records(file, Event), key=lambda event: event.at)
+    return sorted(_read_records(file, Event), key=attrgetter("at"))
 
 
 def read_final_reads(file: Path) -> list[FinalRead]:
@@ -320,11 +328,10 @@ def read_arrivals(file: Path) -> list[Arrival]:
 
 def read_requests(file: Path) -> list[dict[str, Any]]:
     """Return every complete line of the load generator's log. OSError or ValueError if it cannot be read."""
+    if file.stat().st_size <= _LARGE_FILE_BYTES and (requests := _decode_at_once(file, dict)):
+        return requests
     with file.open(encoding="utf-8") as lines:
-        requests = (json.loads(line) for line in lines if line.endswith("\n"))
-        if file.stat().st_size > _LARGE_FILE_BYTES:
-            return [_interned(request) for request in requests]
-        return list(requests)
+        return [_interned(json.loads(line)) for line in lines if line.endswith("\n")]
 
 
 class Tail:
@@ -360,21 +367,28 @@ def _interned(value: Any) -> Any:
 
 def _read_records(file: Path, record_class: type[Record]) -> list[Record]:
     """Return a file's complete lines as records of this class; none if the file is missing."""
-    import msgspec  # the programs that only write a history do not need it
-
     if not file.exists():
         return []
-    if file.stat().st_size > _LARGE_FILE_BYTES:
-        return list(_line_by_line(file, record_class))
+    if file.stat().st_size <= _LARGE_FILE_BYTES and (records := _decode_at_once(file, record_class)):
+        return records
+    return list(_line_by_line(file, record_class))
+
+
+def _decode_at_once(file: Path, record_class: type) -> list[Any]:
+    """Return a file's complete lines as objects of this class; none at any doubt.
+
+    msgspec is ten times as fast as `json`, but too lenient, and does not name the wrong line.
+    """
+    import msgspec  # the programs that only write a history do not need it
+
     complete_lines = file.read_bytes().rpartition(b"\n")[0]
-    # msgspec is ten times as fast, but too lenient. At any doubt, fall back to the reader that names the wrong line.
     with suppress(msgspec.DecodeError, ValueError, TypeError):
         first_line = complete_lines.partition(b"\n")[0]
         record_class(**json.loads(first_line))  # raises for an unknown key, which msgspec would ignore
-        records = msgspec.json.Decoder(record_class).decode_lines(complete_lines)
+        records: list[Any] = msgspec.json.Decoder(record_class).decode_lines(complete_lines)
         if len(records) == complete_lines.count(b"\n") + 1:  # otherwise msgspec has skipped an empty line
             return records
-    return list(_line_by_line(file, record_class))
+    return []
 
 
 def _line_by_line(file: Path, record_class: type[Record]) -> Iterator[Record]:

@@ -54,7 +54,7 @@ def _judged_without_held(folder: Path, experiments: Collection[str]) -> list[Ver
     for experiment in (each for each in run.experiments if each.name in experiments):
         checked = []
         for recorded in experiment.rounds:
-            recorded.rules = replace(recorded.rules, counts_held_requests=False)
-            checked += judge_rounds(run, replace(experiment, rounds=[recorded]), promised)
+            by_older_rule = replace(recorded, rules=replace(recorded.rules, counts_held_requests=False))
+            checked += judge_rounds(run, replace(experiment, rounds=[by_older_rule]), promised)
         verdicts += judge_experiment(run, experiment, promised, checked)
     return verdicts

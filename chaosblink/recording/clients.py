@@ -9,12 +9,15 @@ locustfile.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
+from operator import attrgetter
 from typing import Any
 
-from chaosblink.history import LOCUST_PATH, UNUSED_LIBRARY_SUFFIX, USER_LOCUSTFILE_PATH, Operation
+from chaosblink.history import LOCUST_PATH, UNUSED_LIBRARY_SUFFIX, USER_LOCUSTFILE_PATH, Operation, store_of
+from chaosblink.recording.computed_once import Results, computed_once
 
 STOCK_LIMIT_MS = 1000.0
 """A stock client's write is bad if it takes longer, even if the client's own retries succeed in the end."""
@@ -53,8 +56,8 @@ class Client:
     """The ids of operations that count as good, whatever happened to them."""
     has_short_windows: bool = True
     """Whether a short window may prove its service (`checkers.windows`). Not so in the rounds of older releases."""
-    outages: dict[int, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
-    """The cache of `checkers.client_outage.outage_of`, by the time from which the outage counts."""
+    results: Results = field(default_factory=dict, init=False, repr=False, compare=False)
+    """What the functions marked `computed_once` have returned for it."""
 
     @property
     def is_prober(self) -> bool:
@@ -71,12 +74,13 @@ class Client:
         """The client's name as it appears in a sentence."""
         return {LOCUST_PATH: "Locust", USER_LOCUSTFILE_PATH: "the locustfile"}.get(self.path, self.path)
 
+    @computed_once
     def by_request(self) -> dict[str, list[Operation]]:
         """Return the operations by their kind of request; most clients have one kind, without a name."""
-        by_request: dict[str, list[Operation]] = {}
+        by_request = defaultdict(list)
         for op in self.operations:
-            by_request.setdefault(op.request, []).append(op)
-        return by_request
+            by_request[op.request].append(op)
+        return dict(by_request)
 
 
 def build_clients(
@@ -125,10 +129,18 @@ def _stock_clients(operations: Iterable[Operation]) -> list[Client]:
 
 def group_by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
     """Return each path's operations in the order of their start."""
-    paths: dict[str, list[Operation]] = {}
-    for op in sorted(operations, key=lambda op: op.start):
-        paths.setdefault(op.path, []).append(op)
-    return paths
+    paths = defaultdict(list)
+    for op in sorted(operations, key=attrgetter("start")):
+        paths[op.path].append(op)
+    return dict(paths)
+
+
+def group_by_store(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
+    """Return each store's operations in the given order."""
+    stores = defaultdict(list)
+    for op in operations:
+        stores[store_of(op.path)].append(op)
+    return dict(stores)
 
 
 def _prober_client(path: str, operations: list[Operation], path_settings: Mapping[str, Any]) -> Client:
@@ -152,12 +164,13 @@ def locust_request_as_operation(number: int, request: Mapping[str, Any]) -> Oper
 
 def _with_limit_applied(client: Client, excused: Collection[str]) -> Client:
     """Return the client with its slow successes marked as bad, and its `excused` operations as good."""
-
-    def judged(op: Operation) -> Operation:
-        if op.id in excused:
-            return replace(op, outcome="ok")
-        if op.outcome == "ok" and op.end - op.start > client.limit_ms * 1e6:
-            return replace(op, outcome="unknown", reason=TOO_SLOW)
-        return op
-
-    return replace(client, operations=[judged(op) for op in client.operations], excused=excused)
+    limit_ns = client.limit_ms * 1e6
+    operations = [
+        replace(op, outcome="unknown", reason=TOO_SLOW)
+        if op.end - op.start > limit_ns and op.outcome == "ok" and op.id not in excused
+        else op
+        for op in client.operations
+    ]
+    if excused:
+        operations = [replace(op, outcome="ok") if op.id in excused else op for op in operations]
+    return replace(client, operations=operations, excused=excused)

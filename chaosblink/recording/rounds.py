@@ -13,7 +13,8 @@ A round injects one fault while clients work. Its terms:
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from collections import defaultdict
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -31,9 +32,11 @@ from chaosblink.history import (
     FinalRead,
     Operation,
     Transfer,
+    client_kind_of,
     store_of,
 )
-from chaosblink.recording.clients import Client, build_clients, group_by_path
+from chaosblink.recording.clients import Client, build_clients, group_by_path, group_by_store
+from chaosblink.recording.computed_once import Results
 from chaosblink.recording.files import JOURNAL, ROUND, read_json_object
 from chaosblink.recording.readiness import Readiness
 from chaosblink.recording.round_facts import RoundFacts
@@ -85,6 +88,8 @@ class Round:
     """The servers' state before and after the fault; None if it is missing or damaged."""
     rules: RoundRules = field(default_factory=RoundRules)
     """The rules of judgement that apply to this round."""
+    results: Results = field(default_factory=dict, init=False, repr=False, compare=False)
+    """What the functions marked `computed_once` have returned for it."""
 
     def outline(self) -> Round:
         """Return the round without its large recordings. Of its events, only the faults and both ends stay."""
@@ -111,6 +116,14 @@ class Round:
         timed = [self.with_path_for_loss(op) for op in self.operations if op.writes]
         return timed + [op for op in self.patient if op.writes]
 
+    def writes_to(self, store: str) -> list[Operation]:
+        """Return those of `all_writes` that went to one store."""
+        return self._writes_by_store.get(store, [])
+
+    @cached_property
+    def _writes_by_store(self) -> dict[str, list[Operation]]:
+        return group_by_store(self.all_writes)
+
     def with_path_for_loss(self, timed: Operation) -> Operation:
         """Return a timed client's write under the path by which its loss is judged.
 
@@ -118,8 +131,12 @@ class Round:
         confirmed writes, only those must survive. The timed clients' writes then count as plain ones.
         """
         store = store_of(timed.path)
-        has_confirming_client = f"{store}/{PATIENT_CONFIRMED}" in self.settings.get("patient_paths", ())
-        return replace(timed, path=f"{store}/{PATIENT_PLAIN}") if has_confirming_client else timed
+        return timed.on_path(f"{store}/{PATIENT_PLAIN}") if store in self._stores_that_confirm else timed
+
+    @cached_property
+    def _stores_that_confirm(self) -> set[str]:
+        paths = self.settings.get("patient_paths", ())
+        return {store_of(path) for path in paths if client_kind_of(path) == PATIENT_CONFIRMED}
 
     @property
     def component(self) -> str:
@@ -209,7 +226,18 @@ class Round:
 
     def fault_events(self, name: str) -> list[Event]:
         """Return the faults' events of one name, such as `injecting`, `bitten` or `reverted`, in order of time."""
-        return [each for each in self.events if each.kind == "fault" and each.data.get("event") == name]
+        return [each for each in self.events_of("fault") if each.data.get("event") == name]
+
+    def events_of(self, kind: str) -> list[Event]:
+        """Return the events of one kind, in order of time."""
+        return self._events_by_kind.get(kind, [])
+
+    @cached_property
+    def _events_by_kind(self) -> dict[str, list[Event]]:
+        by_kind = defaultdict(list)
+        for event in self.events:
+            by_kind[event.kind].append(event)
+        return by_kind
 
     def paths(self, focus: bool | None = None) -> list[str]:
         """Return the paths of round.json. `focus` selects those that the fault should (True) or should not affect."""

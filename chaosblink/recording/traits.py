@@ -138,13 +138,13 @@ def add_missing_traits(events: Iterable[Event]) -> list[Event]:
     """Return a timeline in which every fault that took effect has traits. Early releases recorded only its name."""
 
     def upgraded(event: Event) -> Event:
-        took_effect = event.kind == "fault" and event.data.get("event") == "bitten"
+        took_effect = event.data.get("event") == "bitten"
         if not took_effect or _stored_traits(event):
             return event
         implied = _implied_by(str(event.data.get("fault")))
         return replace(event, data=event.data | _as_event_data(implied))
 
-    return [*map(upgraded, events)]
+    return [upgraded(event) if event.kind == "fault" else event for event in events]
 
 
 def _as_event_data(traits: Traits) -> dict[str, Any]:

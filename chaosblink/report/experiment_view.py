@@ -14,7 +14,7 @@ from typing import Any
 
 from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.impact.fault import impact_of
-from chaosblink.judgement.impact.measured import since_first_success
+from chaosblink.judgement.impact.measured import readable_parts, since_first_success
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.judgement.verdicts import by_experiment
 from chaosblink.recording.round_folder import load
@@ -108,7 +108,8 @@ def _last_line(exception: Any) -> str:
 
 def _round_in_full(figures: RoundFigures) -> TemplateValues:
     """Read a round's recordings again, and draw them over time. Without a t0, there are no graphs."""
-    recorded = since_first_success(load(figures.recorded.folder))  # without the clients' failures at their start-up
+    whole, _, _ = readable_parts(load(figures.recorded.folder))
+    recorded = since_first_success(whole)  # without the clients' failures at their start-up
     values = {"round": figures.name, "errors": figures.errors, "redundant": figures.redundant_ms is not None}
     if (axis := time_axis_of(recorded, figures.redundant_ms)) is None:
         return values | {"graphs": []}

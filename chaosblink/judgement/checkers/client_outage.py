@@ -30,9 +30,12 @@ from chaosblink.judgement.checkers.failures import Failures, failures_after, spa
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.spans import Span, merge_spans
 from chaosblink.recording.clients import Client
+from chaosblink.recording.computed_once import computed_once
 
 MIN_HOLD_NS, MIN_HOLD_LATENCIES = 1_000_000_000, 3
 """A wait without a failure is an outage from this time on, if it is also this many times the usual latency."""
+MIN_STALL_NS = MIN_HOLD_NS // 3
+"""A shorter wait is neither an outage nor a stall."""
 STALL_INTERVALS = 3
 """A steady prober has stalled if nothing succeeds for this many intervals, and for a third of the shortest outage."""
 MAX_STEADY_INTERVAL_MS = 400
@@ -101,14 +104,10 @@ def ms_to_judge(recorded: Round, bound: float, outage_ms: float, failing_ms: flo
     return outage_ms
 
 
+@computed_once
 def outage_of(client: Client, t0: int) -> Outage:
     """Measure the outage of any client after `t0` (ns)."""
-    cache: dict[int, Outage] = client.outages
-    if t0 not in cache:
-        cache[t0] = Outage(
-            client.path, spans_to_ms_after(_interruption_spans(client, t0), t0), failures_after(client, t0)
-        )
-    return cache[t0]
+    return Outage(client.path, spans_to_ms_after(_interruption_spans(client, t0), t0), failures_after(client, t0))
 
 
 def _interruption_spans(client: Client, t0: int) -> list[Span]:
@@ -121,6 +120,8 @@ def _interruption_spans(client: Client, t0: int) -> list[Span]:
         operations = [op for op in client.operations if op.end > t0]
     failing_or_held = [*spans_of_bad_operations(client, operations), *_long_waits(client, t0)]
     down = merge_spans((max(start, t0), end) for start, end in failing_or_held)
+    if not down:
+        return []
     success_times = sorted(op.end for op in operations if op.outcome == "ok")
 
     interruptions: list[Span] = []
@@ -144,6 +145,8 @@ class _Wait(NamedTuple):
     end: int
     request: str
     """The kind of the request that has waited longest."""
+    success: int
+    """How many successes came before the one that ends it."""
 
 
 def _long_waits(client: Client, t0: int) -> Iterator[Span]:
@@ -155,48 +158,55 @@ def _long_waits(client: Client, t0: int) -> Iterator[Span]:
     is_frequent = client.interval_ms <= MAX_STEADY_INTERVAL_MS
     steady_interval_ns = round(client.interval_ms * 1e6) if is_frequent else 0
     is_steady = steady_interval_ns > 0
+    waits = _noticeable_waits(client, steady_interval_ns)
+    if not waits or waits[-1].end <= t0:
+        return
     shortest_outage_ns = {  # for each kind of request, since each has its own usual latency
         request: _shortest_wait_ns(operations, t0, is_steady) for request, operations in client.by_request().items()
     }
     stalled_since = 0
-    successes_since_stall = inf  # there was no stall yet
-    for wait in _wait_before_each_success(client, steady_interval_ns):
-        if wait:
-            start = wait.start
-            shortest_stall_ns = max(STALL_INTERVALS * steady_interval_ns, shortest_outage_ns[wait.request] / 3)
-            if is_steady and wait.end - start >= shortest_stall_ns:
-                if successes_since_stall <= LUCKY_OPERATIONS:
-                    start = stalled_since  # the previous stall goes on
-                stalled_since = start
-                successes_since_stall = 0
-            if wait.end > t0 and wait.end - start >= shortest_outage_ns[wait.request]:
-                yield start, wait.end
-        successes_since_stall += 1
+    success_after_stall = -inf  # there was no stall yet
+    for wait in waits:
+        start = wait.start
+        shortest_stall_ns = max(STALL_INTERVALS * steady_interval_ns, shortest_outage_ns[wait.request] / 3)
+        if is_steady and wait.end - start >= shortest_stall_ns:
+            if wait.success - success_after_stall <= LUCKY_OPERATIONS:
+                start = stalled_since  # the previous stall goes on
+            stalled_since = start
+            success_after_stall = wait.success
+        if wait.end > t0 and wait.end - start >= shortest_outage_ns[wait.request]:
+            yield start, wait.end
 
 
-def _wait_before_each_success(client: Client, steady_interval_ns: int) -> Iterator[_Wait | None]:
-    """Yield for each success, in order of time, how long the client had waited for it; None if nothing was waiting.
+@computed_once
+def _noticeable_waits(client: Client, steady_interval_ns: int) -> list[_Wait]:
+    """Return how long the client had waited for each success, in order of time, unless that was under MIN_STALL_NS.
 
     A request that hangs although a later one has succeeded no longer counts as waiting.
     """
     operations = client.operations
     # Operations are excused to test whether our slow machine explains an outage. They count as answered at once.
     ends = [op.start if op.id in client.excused else op.end for op in operations]
-    successes = sorted((ends[index], index) for index, op in enumerate(operations) if op.outcome == "ok")
+    successes = sorted((index for index, op in enumerate(operations) if op.outcome == "ok"), key=ends.__getitem__)
+    waits = []
     previous_success_at = -inf
-    oldest_index = 0  # of the oldest operation that is still waiting
-    for success_at, success_index in successes:
-        while oldest_index < len(operations) and ends[oldest_index] <= previous_success_at:
-            oldest_index += 1
-        if oldest_index < len(operations):
-            oldest = operations[oldest_index]
-            # A steady prober stands for a stream of requests, one of which could have come an interval earlier.
-            waiting_since = oldest.start - steady_interval_ns if oldest.outcome == "ok" else oldest.start
-            yield _Wait(int(max(previous_success_at, waiting_since)), success_at, oldest.request)
-        else:
-            yield None
+    oldest_index = 0  # of the oldest operation that may still be waiting
+    for number, index in enumerate(successes):
+        success_at = ends[index]
+        if success_at - previous_success_at >= MIN_STALL_NS:
+            while oldest_index < len(operations) and ends[oldest_index] <= previous_success_at:
+                oldest_index += 1
+            if oldest_index < len(operations):
+                oldest = operations[oldest_index]
+                # A steady prober stands for a stream of requests, one of which could have come an interval earlier.
+                waiting_since = oldest.start - steady_interval_ns if oldest.outcome == "ok" else oldest.start
+                start = int(max(previous_success_at, waiting_since))
+                if success_at - start >= MIN_STALL_NS:
+                    waits.append(_Wait(start, success_at, oldest.request, number))
         previous_success_at = success_at
-        oldest_index = max(oldest_index, success_index + 1)
+        if oldest_index <= index:
+            oldest_index = index + 1
+    return waits
 
 
 def _shortest_wait_ns(operations: Sequence[Operation], t0: int, is_steady: bool) -> float:

@@ -77,11 +77,8 @@ def _evidence_of_no_loss(recorded: Round, stores: list[str], server_copies: list
         return [seen, _weaker_evidence(weaker)]
 
     seen = f"{writes} acknowledged writes found on each of {len(server_copies)} servers"
-    plain = [
-        op
-        for op in recorded.all_writes
-        if skips_replica_wait(op) and op.outcome == "ok" and store_of(op.path) in stores
-    ]
+    written = (op for store in dict.fromkeys(stores) for op in recorded.writes_to(store))
+    plain = [op for op in written if op.outcome == "ok" and skips_replica_wait(op)]
     if plain:
         lost = {write_id for copy in server_copies for write_id in copy.lost_plain}
         seen += f"; {len(lost)} of {len(plain)} further writes without WAIT were lost"

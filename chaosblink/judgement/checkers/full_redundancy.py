@@ -110,7 +110,7 @@ def _watched_ms(recorded: Round) -> float:
 def _observer_answers(recorded: Round) -> list[Event]:
     """Return the observer's answers after t0 about the component under fault. Each has `redundant`, true or false."""
     t0 = recorded.fault_at
-    events = [event for event in recorded.events if event.kind == "redundant" and event.at > t0]
+    events = [event for event in recorded.events_of("redundant") if event.at > t0]
     return [event for event in events if event.data.get("component") == recorded.component]
 
 

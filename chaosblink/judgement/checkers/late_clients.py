@@ -11,6 +11,7 @@ from math import inf
 from chaosblink.judgement.checkers.finding import ns_to_ms
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.spans import Span, merge_spans
+from chaosblink.recording.computed_once import computed_once
 
 LATE_TICK_MS = 250.0
 LATE_START_MS = 50.0
@@ -23,11 +24,10 @@ Every round lasts that long. Watching until the round ends would give a slow rec
 """
 
 
+@computed_once
 def client_stalls(recorded: Round) -> list[Span]:
     """Return the spans in which our own clients stalled, in order."""
-    return merge_spans(
-        (event.at - event.data.get("late", 0), event.at) for event in recorded.events if event.kind == "tick"
-    )
+    return merge_spans((event.at - event.data.get("late", 0), event.at) for event in recorded.events_of("tick"))
 
 
 def describe_disturbance(recorded: Round) -> str:
@@ -36,10 +36,11 @@ def describe_disturbance(recorded: Round) -> str:
     return f"disturbed: {late}" if late else ""
 
 
+@computed_once
 def describe_client_lateness(recorded: Round) -> str:
     """Return a clause on how late our clients were; empty if they were on time."""
     threshold = float(recorded.settings.get("disturbed_threshold") or LATE_TICK_MS)
-    ticks = [(event.at, event.data.get("late", 0)) for event in recorded.events if event.kind == "tick"]
+    ticks = [(event.at, event.data.get("late", 0)) for event in recorded.events_of("tick")]
     delays = [late for at, late in ticks if at - late <= _watched_until(recorded)]
     longest_ms = ns_to_ms(max(delays, default=0))
     if longest_ms > threshold:

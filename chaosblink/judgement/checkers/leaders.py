@@ -16,19 +16,20 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
-from dataclasses import replace
 from functools import cached_property, partial
 from itertools import combinations
 from math import inf
 from operator import itemgetter
 
-from chaosblink.history import PATIENT_PLAIN, SHARDED_STORE, USER_PATH_PREFIX, Event, Operation, store_of
+from chaosblink.history import PATIENT_PLAIN, SHARDED_STORE, USER_PATH_PREFIX, Event, FinalRead, Operation, store_of
 from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.finding import ns_to_ms
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.server_copies import claims_leadership, compare_with_final_reads
 from chaosblink.judgement.checkers.terms import Term, query_sent_at, says_it_follows, terms_of_server
 from chaosblink.judgement.checkers.two_leader_period import TwoLeaderPeriod
+from chaosblink.recording.clients import group_by_store
+from chaosblink.recording.computed_once import computed_once
 
 ANSWER_VALID_NS = 5_000_000_000
 """An answer stays valid for this long, so that a few missed answers on a busy machine change no verdict."""
@@ -46,7 +47,7 @@ class StoreLeadership:
         writes: Collection[Operation],
         read_application_writes: Callable[[], dict[Operation, bool]],
     ) -> None:
-        """Build the terms from the observer's `roles` and from all `writes` to the store, whatever their outcome.
+        """Take the observer's `roles` and all `writes` to the store, whatever their outcome.
 
         `read_application_writes` returns the writes that the user's applications acknowledged, and whether each is
         lost. It is slow, so it is called only if two terms overlap.
@@ -66,19 +67,24 @@ class StoreLeadership:
             self.server_by_identity[event.data.get("identity")] = event.data["instance"]
         self.last_answer_at = max((answers[-1].at for answers in self.answers.values()), default=0)
 
-        writes_by_server = defaultdict(list)
+        self._writes_by_server = defaultdict(list)
         for op in self.writes:
-            writes_by_server[self.server_by_identity.get(op.server, op.server)].append(op)
-        self.writes_without_server = writes_by_server.pop("", [])
+            self._writes_by_server[self.server_by_identity.get(op.server, op.server)].append(op)
+        self.writes_without_server = self._writes_by_server.pop("", [])
         """The acknowledgements that do not say which server gave them."""
 
-        self.terms: list[Term] = []
+    @cached_property
+    def terms(self) -> list[Term]:
         """The terms of all servers, in the order in which they began."""
-        for server in dict.fromkeys([*self.answers, *writes_by_server]):
-            self.terms += terms_of_server(server, self.answers.get(server, []), writes_by_server[server])
-        self.terms.sort(key=lambda term: term.since)
-        self.observed_terms = [term for term in self.terms if term.server in self.answers]
+        terms: list[Term] = []
+        for server in dict.fromkeys([*self.answers, *self._writes_by_server]):
+            terms += terms_of_server(server, self.answers.get(server, []), self._writes_by_server.get(server, []))
+        return sorted(terms, key=lambda term: term.since)
+
+    @cached_property
+    def observed_terms(self) -> list[Term]:
         """The terms of the servers that the observer asks. Any other server name may be an alias of one of them."""
+        return [term for term in self.terms if term.server in self.answers]
 
     def leader_at(self, moment: int) -> Term | None:
         """Return the term of the last server that claimed to lead by `moment` (ns)."""
@@ -128,10 +134,15 @@ class StoreLeadership:
     @cached_property
     def two_leader_periods(self) -> list[TwoLeaderPeriod]:
         """The periods in which two servers certainly led at once, in order of time."""
+        if sum(map(self._has_led, self.answers)) < 2:  # saves building the terms of each store that no fault hit
+            return []
         periods = [
             self._period_of(old, new) for old, new in combinations(self.observed_terms, 2) if self._overlap(old, new)
         ]
         return sorted(periods, key=lambda period: period.start)
+
+    def _has_led(self, server: str) -> bool:
+        return server in self._writes_by_server or any(map(claims_leadership, self.answers[server]))
 
     def _overlap(self, old: Term, new: Term) -> bool:
         """Return whether two servers' terms certainly overlap. `old` is the one that began first."""
@@ -192,12 +203,12 @@ class StoreLeadership:
         return old_end if self.lasts_to_end(new) else min(old_end, new_end)
 
 
+@computed_once
 def roles_by_store(recorded: Round) -> dict[str, list[Event]]:
     """Return the role events by store. A component that is not a store is listed under its own name."""
     by_store: dict[str, list[Event]] = {}
-    for event in recorded.events:
-        if event.kind == "role":
-            by_store.setdefault(_store_of_server(recorded, event), []).append(event)
+    for event in recorded.events_of("role"):
+        by_store.setdefault(_store_of_server(recorded, event), []).append(event)
     return by_store
 
 
@@ -223,28 +234,44 @@ def leadership_of(recorded: Round, store: str = "") -> StoreLeadership:
     server. Some rounds tell confirmed writes, which wait for a replica, from plain ones. A stock client never waits,
     so its writes are then plain.
     """
-    store = store or recorded.store
+    return _leadership_of_store(recorded, store or recorded.store)
+
+
+@computed_once
+def _leadership_of_store(recorded: Round, store: str) -> StoreLeadership:
     roles = roles_by_store(recorded).get(store, [])
     known_servers = {event.data.get(key) for event in roles for key in ("instance", "identity")}
     stock_writes = [
         recorded.with_path_for_loss(op)
-        for op in recorded.applications  # the stock clients' writes, not those of the user's applications
-        if op.server in known_servers and store_of(op.path) == store
+        for op in _stock_writes_by_store(recorded).get(store, [])
+        if op.server in known_servers
     ]
     plain_path = f"{store}/{PATIENT_PLAIN}"
     has_both_kinds = plain_path in recorded.settings.get("patient_paths", [])
     if has_both_kinds:
-        stock_writes = [replace(op, path=plain_path) for op in stock_writes]
-    our_writes = [op for op in recorded.our_writes if store_of(op.path) == store]
-    return StoreLeadership(store, roles, our_writes + stock_writes, partial(_application_writes, recorded))
+        stock_writes = [op if op.path == plain_path else op.on_path(plain_path) for op in stock_writes]
+    our_writes = _our_writes_by_store(recorded).get(store, [])
+    # The round keeps the result. A reference back to the round would keep both in memory for longer.
+    read_application_writes = partial(_application_writes, recorded.our_writes, recorded.final_reads)
+    return StoreLeadership(store, roles, our_writes + stock_writes, read_application_writes)
 
 
-def _application_writes(recorded: Round) -> dict[Operation, bool]:
+@computed_once
+def _our_writes_by_store(recorded: Round) -> dict[str, list[Operation]]:
+    return group_by_store(recorded.our_writes)
+
+
+@computed_once
+def _stock_writes_by_store(recorded: Round) -> dict[str, list[Operation]]:
+    return group_by_store(recorded.applications)  # the stock clients' writes, not those of the user's applications
+
+
+def _application_writes(our_writes: list[Operation], reads: list[FinalRead]) -> dict[Operation, bool]:
     """Return the writes that the user's applications acknowledged, and whether each is lost."""
-    writes = [op for op in recorded.our_writes if op.path.startswith(USER_PATH_PREFIX) and op.outcome == "ok"]
+    writes = [op for op in our_writes if op.path.startswith(USER_PATH_PREFIX) and op.outcome == "ok"]
     lost: set[str] = set()
     for store in {store_of(op.path) for op in writes}:
-        for copy in compare_with_final_reads(writes, recorded.final_reads, store):
+        for copy in compare_with_final_reads(writes, reads, store):
             lost.update(copy.lost)
     return {op: op.id in lost for op in writes}
 

@@ -43,7 +43,7 @@ def loss_distance(recorded: Round, lost: set[str], allowed_side: str) -> LossDis
     A write counts as acknowledged when its operation ends, because only then can the client rely on it.
     """
     lost_writes = [op for op in recorded.all_writes if op.id in lost]
-    is_maintenance = any(event.kind == MAINTENANCE for event in recorded.events)
+    is_maintenance = bool(recorded.events_of(MAINTENANCE))
     if is_maintenance:
         return LossDistance(_ms_from_interruptions(recorded, lost_writes))
     is_storm = any("waves" in event.data for event in recorded.events)  # a storm announces its waves of faults

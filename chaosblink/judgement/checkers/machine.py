@@ -48,7 +48,7 @@ def machine_state(recorded: Round) -> MachineState | None:
     """Return what was recorded of the machine; None if nothing was."""
     if recorded.t0 is None:
         return None
-    before_fault = [event for event in recorded.events if event.kind == MACHINE_EVENT and event.at <= recorded.t0]
+    before_fault = [event for event in recorded.events_of(MACHINE_EVENT) if event.at <= recorded.t0]
     work_us = [event.data["work_us"] for event in before_fault]
     machine = MachineState(
         pace=round(median(work_us) / REFERENCE_US, 2) if work_us else None,

@@ -35,7 +35,7 @@ Servers = Mapping[str, Mapping[str, Any]]
 
 def maintenance_data(recorded: Round) -> dict[str, Any]:
     """Return the data of all MAINTENANCE events; nothing for any other round."""
-    return {key: value for event in recorded.events if event.kind == MAINTENANCE for key, value in event.data.items()}
+    return {key: value for event in recorded.events_of(MAINTENANCE) for key, value in event.data.items()}
 
 
 def server_changes(before: Servers, after: Servers) -> dict[str, str]:

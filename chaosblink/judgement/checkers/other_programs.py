@@ -12,6 +12,7 @@ from statistics import fmean
 from chaosblink.history import OTHER_PROGRAMS, STOLEN_CPU_EVENT, Event
 from chaosblink.judgement.checkers.late_clients import WATCH_AFTER_FAULT_NS
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.computed_once import computed_once
 
 
 def others_cpu_share(recorded: Round) -> float:
@@ -33,13 +34,11 @@ def peak_others_cpu_share(recorded: Round) -> float:
 
 def can_see_other_programs(recorded: Round) -> bool:
     """Return whether other programs could be measured; a pod sees only the time that a hypervisor steals."""
-    return not any(map(_is_recorded_only_in_a_pod, recorded.events))
+    has_samples_of_pods = any("component" in event.data for event in recorded.events_of("cpu"))
+    return not (recorded.events_of(STOLEN_CPU_EVENT) or has_samples_of_pods)
 
 
-def _is_recorded_only_in_a_pod(event: Event) -> bool:
-    return event.kind == STOLEN_CPU_EVENT or (event.kind == "cpu" and "component" in event.data)
-
-
+@computed_once
 def _samples_of_others(recorded: Round) -> list[Event]:
     return [event for event in recorded.events if is_others_cpu_sample(event)]
 

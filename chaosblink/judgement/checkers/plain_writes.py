@@ -7,12 +7,12 @@ end, we read from each server which writes it holds (the final reads).
 
 from __future__ import annotations
 
-from chaosblink.history import Operation, store_of
+from chaosblink.history import Operation
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, checks, ns_to_ms, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.server_copies import (
-    compare_with_final_reads,
+    copies_of_store,
     gaps_in_final_reads,
     skips_replica_wait,
 )
@@ -27,12 +27,11 @@ def plain_loss(recorded: Round, bound: float, copies: dict[str, int], ends: bool
         moments += [event.at for event in recorded.fault_events("reverted")]
 
     store = recorded.store
-    written = recorded.all_writes
-    acknowledged = [op for op in written if op.outcome == "ok" and store_of(op.path) == store]
+    acknowledged = [op for op in recorded.writes_to(store) if op.outcome == "ok"]
     plain = [op for op in acknowledged if skips_replica_wait(op)]
     if not plain:  # the round does not tell the two kinds apart, so every write counts
         plain = acknowledged
-    server_copies = compare_with_final_reads(written, recorded.final_reads, store)
+    server_copies = copies_of_store(recorded, store)
     # Each copy is one server's content. It lists the acknowledged writes that it lacks, the plain ones apart.
     missing_somewhere = {each for copy in server_copies for each in (*copy.lost, *copy.lost_plain)}
     lost = {op.id for op in plain} & missing_somewhere

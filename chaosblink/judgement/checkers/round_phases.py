@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from statistics import median
+from statistics import median_high, median_low
 
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.finding import ns_to_ms
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.service import sorted_latencies_ms
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,11 +51,15 @@ def service_by_phase(recorded: Round, path: str) -> dict[str, Phase] | None:
 
 
 def _phase(operations: Sequence[Operation], length_ns: int) -> Phase:
-    good = sorted_latencies_ms(operations)
+    good_ns = sorted(op.end - op.start for op in operations if op.outcome == "ok")
     return Phase(
         operations=len(operations),
-        bad=len(operations) - len(good),
-        per_second=round(len(good) / (length_ns / 1e9), 1) if length_ns > 0 else None,
-        median_ms=round(median(good), 1) if good else None,
-        p99_ms=good[len(good) * 99 // 100] if good else None,
+        bad=len(operations) - len(good_ns),
+        per_second=round(len(good_ns) / (length_ns / 1e9), 1) if length_ns > 0 else None,
+        median_ms=_median_ms(good_ns) if good_ns else None,
+        p99_ms=ns_to_ms(good_ns[len(good_ns) * 99 // 100]) if good_ns else None,
     )
+
+
+def _median_ms(ordered_ns: list[int]) -> float:
+    return round((ns_to_ms(median_low(ordered_ns)) + ns_to_ms(median_high(ordered_ns))) / 2, 1)

@@ -23,6 +23,7 @@ from chaosblink.history import (
 )
 from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.recording.computed_once import computed_once
 
 LEADER_ROLES = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""
@@ -114,8 +115,11 @@ def compare_with_final_reads(
 ) -> list[ServerCopy]:
     """Compare the writes to `store` with each complete final read. A write with an unknown outcome may be absent."""
     writes = [op for op in operations if op.writes and store_of(op.path) == store]
-    acknowledged = [op.id for op in writes if op.outcome == "ok" and not skips_replica_wait(op)]
-    plain = [op.id for op in writes if op.outcome == "ok" and skips_replica_wait(op)]
+    acknowledged: list[str] = []
+    plain: list[str] = []
+    for op in writes:
+        if op.outcome == "ok":
+            (plain if skips_replica_wait(op) else acknowledged).append(op.id)
     refused = [op.id for op in writes if op.outcome == "fail"]
     path_by_id = {op.id: op.path for op in writes}
 
@@ -142,8 +146,13 @@ def compare_with_final_reads(
 
 def server_copies_of(recorded: Round, stores: Iterable[str]) -> list[ServerCopy]:
     """Return each server's copy of these stores, compared with all writes of the round."""
-    written = recorded.all_writes
-    return [copy for store in stores for copy in compare_with_final_reads(written, recorded.final_reads, store)]
+    return [copy for store in stores for copy in copies_of_store(recorded, store)]
+
+
+@computed_once
+def copies_of_store(recorded: Round, store: str) -> list[ServerCopy]:
+    """Return the copy of each server of one store that was read completely."""
+    return compare_with_final_reads(recorded.writes_to(store), recorded.final_reads, store)
 
 
 def last_read_per_server(reads: Iterable[FinalRead], store: str) -> list[FinalRead]:
@@ -181,7 +190,7 @@ def describe_idle_patient_paths(recorded: Round, store: str) -> list[str]:
 
 def is_total_loss(recorded: Round, copy: ServerCopy) -> bool:
     """Return whether a copy lost most of the writes from before the fault, back to the first."""
-    writes = [op for op in recorded.all_writes if op.writes and op.outcome == "ok" and store_of(op.path) == copy.store]
+    writes = [op for op in recorded.writes_to(copy.store) if op.writes and op.outcome == "ok"]
     earlier = sorted((op for op in writes if op.end < recorded.fault_at), key=lambda op: op.end) or writes
     lost = {*copy.lost, *copy.lost_plain}
     return earlier[0].id in lost and 2 * sum(op.id in lost for op in earlier) > len(earlier)

@@ -27,6 +27,7 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.service import injection_start
 from chaosblink.judgement.checkers.spans import Span, merge_spans, ns_covered_by
 from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS
+from chaosblink.recording.computed_once import computed_once
 
 SLOW_FACTOR, SLOW_FACTOR_IN_POD = 2.2, 1.5
 """The slowness from which a machine is slow. A pod cannot see other programs, not even Kubernetes itself."""
@@ -116,6 +117,7 @@ def _values_between(samples: list[tuple[int, float]], start: int, end: int) -> l
     return [value for _, value in samples[first:last]]
 
 
+@computed_once
 def slow_stretches(recorded: Round) -> list[Span]:
     """Return when a round's machine was slow."""
     if not recorded.rules.slow_stretches:  # an older release recorded the round
@@ -146,7 +148,7 @@ def had_no_idle_cpu(recorded: Round, spans: list[Span]) -> bool:
     if recorded.settings.get("control", {}).get("outcome") == "machine too slow":  # as 0.3.0 recorded it
         return True
     slow = slow_stretches(recorded)
-    samples = [each for each in recorded.events if each.kind == MACHINE_EVENT and _contains(spans, each.at)]
+    samples = [each for each in recorded.events_of(MACHINE_EVENT) if _contains(spans, each.at)]
     starving = [each for each in samples if each.data.get("idle", 1) < NO_IDLE_SHARE and _contains(slow, each.at)]
     return 2 * len(starving) > len(samples)
 
@@ -159,9 +161,7 @@ def idle_share_before_fault(recorded: Round) -> float:
     """Return the cores' idle share in the 10 s before the fault; 1 if the servers run elsewhere."""
     injected_at = injection_start(recorded)
     samples = [
-        each
-        for each in recorded.events
-        if each.kind == MACHINE_EVENT and injected_at - MAX_WINDOW_NS <= each.at <= injected_at
+        each for each in recorded.events_of(MACHINE_EVENT) if injected_at - MAX_WINDOW_NS <= each.at <= injected_at
     ]
     return fmean(each.data.get("idle", 1) for each in samples) if len(samples) >= MIN_SAMPLES else 1.0
 

@@ -21,7 +21,7 @@ def stage_hit(recorded: Round, bound: float) -> Finding:
     The timeline has the log line that shows the stage. The line's own timestamp counts if it has milliseconds;
     otherwise, the time at which we read it. If the stage is not reached within 60 s, the finding is unknown.
     """
-    stage_events = [event for event in recorded.events if event.kind == STAGE_EVENT]
+    stage_events = recorded.events_of(STAGE_EVENT)
     if not stage_events:
         return unknown("the failover was not seen to reach its stage")
     slowest = max(stage_events, key=lambda event: event.data["reaction_ms"])

@@ -120,7 +120,7 @@ def terms_of_server(server: str, answers: list[Event], writes: list[Operation]) 
         earliest = bisect_left(term_ends_answered_at, op.start)
         latest = bisect_left(term_ends_asked_at, op.end)
         term_number = _first_claimed_term(terms_with_claims, earliest, latest)
-        evidence_by_term[term_number].append(LeadEvidence(start=op.start, end=op.end, until=op.start, write=op))
+        evidence_by_term[term_number].append(LeadEvidence(op.start, op.end, op.start, op))
 
     for pieces in evidence_by_term.values():
         yield Term(server, sorted(pieces, key=lambda piece: piece.start))

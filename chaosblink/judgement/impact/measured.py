@@ -36,6 +36,7 @@ from chaosblink.judgement.impact.served import (
 from chaosblink.judgement.impact.stages import Recovery, has_leader, recovery_of
 from chaosblink.judgement.impact.store_figures import StoreFigures, figures_of_stores
 from chaosblink.recording.clients import build_clients
+from chaosblink.recording.computed_once import computed_once
 from chaosblink.recording.files import JOURNAL, LOCUST_REQUESTS, read_object
 from chaosblink.recording.stock_writes import count_unverifiable_writes
 
@@ -214,6 +215,7 @@ def readable_parts(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:
     return recorded, journal, missing
 
 
+@computed_once
 def since_first_success(recorded: Round) -> Round:
     """Return the round without what each client did before its first success, if that came before the fault.
 
@@ -221,14 +223,24 @@ def since_first_success(recorded: Round) -> Round:
     """
     # `build_clients` groups the operations by path, as the checkers see them: one that was too slow is no success.
     clients = build_clients(recorded.settings.get("paths", {}), recorded.operations, stock=(), requests=())
-    shown: list[Operation] = []
-    for client in clients.values():
+    operations: list[Operation] = []
+    shown_clients = dict(recorded.clients)
+    for path, client in clients.items():
         successes_before_fault = (
             op.start for op in client.operations if op.outcome == "ok" and op.start < (recorded.t0 or 0)
         )
         first_success = next(successes_before_fault, 0)
-        shown += [op for op in client.operations if op.start >= first_success]
-    return replace(recorded, operations=shown)
+        operations += _since(client.operations, first_success)
+        whole = shown_clients[path]
+        if whole.operations and whole.operations[0].start < first_success:
+            shown_clients[path] = replace(whole, operations=_since(whole.operations, first_success))
+    shown = replace(recorded, operations=operations)
+    shown.clients = shown_clients  # most are the same, and keep the outages that have been computed
+    return shown
+
+
+def _since(operations: Sequence[Operation], start: int) -> list[Operation]:
+    return [op for op in operations if op.start >= start]
 
 
 def _path_figures(recorded: Round, path: str, operations: list[Operation]) -> PathFigures:

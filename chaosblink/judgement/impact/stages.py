@@ -121,8 +121,8 @@ def _first_view_without_victim(recorded: Round, t0: int) -> Event | None:
     """Return the first event after t0 in which a surviving server stops seeing a victim as its leader."""
     victims = set(victims_of(recorded))
     believers: set[tuple[str, str, str]] = set()  # the viewers whose last view before t0 had a victim as leader
-    for event in recorded.events:
-        if event.kind != "view" or instance_of(event) in victims:
+    for event in recorded.events_of("view"):
+        if instance_of(event) in victims:
             continue
         # One server may watch several groups, and `of` names the group that this view is about.
         viewer = (str(event.data.get("component")), instance_of(event), str(event.data.get("of")))

@@ -10,12 +10,12 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from chaosblink.history import Operation, store_of
+from chaosblink.history import store_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.server_copies import (
     BY_DIRECT_WRITER,
     LEADER_ROLES,
-    compare_with_final_reads,
+    copies_of_store,
 )
 
 
@@ -59,19 +59,15 @@ def figures_of_stores(recorded: Round) -> list[StoreFigures]:
     # Only a path of the form `store/client` names a store.
     written_to = {store_of(op.path) for op in recorded.operations if op.writes and "/" in op.path}
     stores = written_to | {read.store for read in recorded.final_reads}
-    writes_by_store: dict[str, list[Operation]] = {store: [] for store in sorted(stores)}
-    for op in recorded.all_writes:
-        if (store := store_of(op.path)) in writes_by_store:
-            writes_by_store[store].append(op)
-    return [_figures_of_store(recorded, store, writes) for store, writes in writes_by_store.items()]
+    return [_figures_of_store(recorded, store) for store in sorted(stores)]
 
 
-def _figures_of_store(recorded: Round, store: str, writes: list[Operation]) -> StoreFigures:
+def _figures_of_store(recorded: Round, store: str) -> StoreFigures:
     """Compare a store's writes with the final read of each of its servers, and return the worst counts."""
-    acknowledged = sum(op.outcome == "ok" for op in writes)
+    acknowledged = sum(op.outcome == "ok" for op in recorded.writes_to(store))
     reads = [read for read in recorded.final_reads if read.store == store]
     incomplete = [read for read in reads if not read.complete]
-    copies = compare_with_final_reads(writes, reads, store)  # one for each server that was read fully
+    copies = copies_of_store(recorded, store)  # one for each server that was read fully
     if not any(copy.role in LEADER_ROLES for copy in copies):
         why = "; ".join(read.why or "incomplete" for read in incomplete) or "no final read of a leader"
         return StoreFigures(store, acknowledged, lost=None, phantom=None, duplicate=None, why=why)

@@ -13,14 +13,14 @@ from __future__ import annotations
 import json
 from itertools import pairwise
 
-from chaosblink.history import PATIENT_CONFIRMED, PATIENT_KINDS, client_kind_of, store_of
+from chaosblink.history import PATIENT_CONFIRMED, PATIENT_KINDS, client_kind_of
 from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers.finding import ns_to_ms
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.server_copies import (
     LEADER_ROLES,
     WriteTally,
-    compare_with_final_reads,
+    copies_of_store,
     skips_replica_wait,
 )
 from chaosblink.recording.files import WORKLOAD
@@ -31,7 +31,7 @@ def redis_writes(recorded: Round) -> dict[str, WriteTally]:
     if recorded.led_component != "redis":  # the fault hit neither Redis nor its Sentinels
         return {}
     # There is one copy for each server that could be read. It lists the acknowledged ids which that server lacks.
-    copies = compare_with_final_reads(recorded.all_writes, recorded.final_reads, recorded.store)
+    copies = copies_of_store(recorded, recorded.store)
     lost_ids = {write_id for copy in copies for write_id in (*copy.lost, *copy.lost_plain)}
     master_was_read = any(copy.role in LEADER_ROLES for copy in copies)
     ids_by_category = _acknowledged_ids_by_category(recorded)
@@ -50,8 +50,8 @@ def _acknowledged_ids_by_category(recorded: Round) -> dict[str, set[str]]:
     only_confirmed_must_survive = only_confirmed_count(recorded)
     is_managed_service = MANAGED_ENDPOINT in recorded.proof  # the proof of its failover names its endpoint
     ids_by_category: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
-    for op in recorded.all_writes:
-        if op.outcome != "ok" or store_of(op.path) != recorded.store:
+    for op in recorded.writes_to(recorded.store):
+        if op.outcome != "ok":
             continue
         if skips_replica_wait(op):  # its path marks it as plain
             sent_wait = False

@@ -65,7 +65,7 @@ def evidence_of_round(recorded: Round, failover: Failover) -> Evidence:
         *_describe_server_states(recorded),
         *_point_to_files(recorded),
     ]
-    snapshots = (event.data for event in recorded.events if event.kind == SERVER_STATES_EVENT)
+    snapshots = (event.data for event in recorded.events_of(SERVER_STATES_EVENT))
     obstacles = (line for snapshot in snapshots for line in snapshot.get("obstacles", ()))
     return Evidence(
         sentences=sentences,
@@ -104,7 +104,7 @@ def _normal_again_ms(recorded: Round) -> float:
 def _role_changes(recorded: Round) -> Iterator[int]:
     """Yield the moments (ns) at which a server reported another role than before."""
     last: dict[object, object] = {}
-    for event in (each for each in recorded.events if each.kind == "role"):
+    for event in recorded.events_of("role"):
         server, role = event.data.get("instance"), event.data.get("role")
         if last.get(server) != role:
             yield event.at
@@ -113,7 +113,7 @@ def _role_changes(recorded: Round) -> Iterator[int]:
 
 def _state_snapshots(recorded: Round) -> list[dict[str, Any]]:
     """Return the snapshots of the servers' states that are not empty."""
-    return [event.data for event in recorded.events if event.kind == SERVER_STATES_EVENT and event.data["servers"]]
+    return [event.data for event in recorded.events_of(SERVER_STATES_EVENT) if event.data["servers"]]
 
 
 def _dead_bystanders(recorded: Round) -> list[str]:

@@ -14,11 +14,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from math import inf
 
-from chaosblink.history import USER_PATH_PREFIX, Operation, WallClock, store_of
+from chaosblink.history import USER_PATH_PREFIX, Operation, WallClock
 from chaosblink.judgement.checkers.leaders import StoreLeadership, leadership_of
 from chaosblink.judgement.checkers.maintenance import maintenance_data
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.server_copies import LEADER_ROLES, compare_with_final_reads
+from chaosblink.judgement.checkers.server_copies import LEADER_ROLES, copies_of_store
 from chaosblink.judgement.impact.stages import victims_of
 from chaosblink.report.rounds.recovery import stores_with_victims
 from chaosblink.report.wording import counted
@@ -79,12 +79,10 @@ def _loss_of_store(
 
 def _lost_writes(recorded: Round) -> Iterator[tuple[str, list[Operation]]]:
     """Yield each store whose leader lacked acknowledged writes in the final read, with those writes."""
-    written = recorded.all_writes
-    leader_reads = [read for read in recorded.final_reads if read.role in LEADER_ROLES]
     for store in sorted({read.store for read in recorded.final_reads}):
-        copies = compare_with_final_reads(written, leader_reads, store)  # one for each server that was read
-        if lost_ids := {write_id for copy in copies for write_id in copy.lost}:
-            yield store, [op for op in written if op.id in lost_ids and store_of(op.path) == store]
+        leaders_copies = [copy for copy in copies_of_store(recorded, store) if copy.role in LEADER_ROLES]
+        if lost_ids := {write_id for copy in leaders_copies for write_id in copy.lost}:
+            yield store, [op for op in recorded.writes_to(store) if op.id in lost_ids]
 
 
 def _describe_time_of_day(recorded: Round, store: str, writes: list[Operation]) -> str:

@@ -28,7 +28,7 @@ from chaosblink.judgement.checkers.maintenance import (
     timing_clients,
 )
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.server_copies import compare_with_final_reads
+from chaosblink.judgement.checkers.server_copies import copies_of_store
 from chaosblink.judgement.checkers.spans import Span, merge_spans
 from chaosblink.judgement.checkers.windows import MIN_WINDOW_NS
 from chaosblink.recording.clients import Client
@@ -108,7 +108,7 @@ def loss_entries(recorded: Round) -> Iterator[TimelineEntry]:
     """Yield an entry for each burst of lost writes, at the time when the first was acknowledged."""
     written = recorded.all_writes
     for store in dict.fromkeys(read.store for read in recorded.final_reads):
-        copies = compare_with_final_reads(written, recorded.final_reads, store)  # one for each server
+        copies = copies_of_store(recorded, store)  # one for each server
         lost_ids = {write_id for copy in copies for write_id in copy.lost + copy.lost_plain}
         times = [op.end for op in written if op.id in lost_ids]
         bursts = merge_spans(((at, at) for at in times), MIN_WINDOW_NS)  # a longer gap begins a new one

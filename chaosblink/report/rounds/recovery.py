@@ -163,9 +163,7 @@ def stores_with_victims(recorded: Round) -> dict[str, str]:
 def _components_led_by_victims(recorded: Round) -> list[str]:
     """Return the components whose leader the fault has hit."""
     victims = victims_of(recorded)
-    last_roles = {
-        instance_of(each): each for each in recorded.events if each.kind == "role" and each.at < recorded.fault_at
-    }
+    last_roles = {instance_of(each): each for each in recorded.events_of("role") if each.at < recorded.fault_at}
     return [
         str(event.data["component"])
         for name, event in last_roles.items()

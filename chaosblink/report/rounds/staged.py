@@ -53,7 +53,7 @@ class Trigger:
 def triggers_of(recorded: Round) -> list[Trigger]:
     """Return the stages in a round's timeline, in order of time."""
     stages = []
-    for event in sorted((each for each in recorded.events if each.kind == "stage"), key=lambda each: each.at):
+    for event in sorted(recorded.events_of("stage"), key=lambda each: each.at):
         texts = {name: str(event.data.get(name) or "") for name in ("stage", "instance", "evidence", "then")}
         victims = event.data.get("victims")
         reaction = event.data.get("reaction_ms")

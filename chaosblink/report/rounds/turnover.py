@@ -154,7 +154,7 @@ def _describe_failures(change: _ServerChange, failed: list[Operation], t0: int) 
 def _server_changes(recorded: Round) -> Iterator[_ServerChange]:
     """Yield each server's departures and returns. A leader's departure is left out: the failover explains that."""
     roles_by_server: dict[str, list[Event]] = {}
-    for event in (each for each in recorded.events if each.kind == "role"):
+    for event in recorded.events_of("role"):
         roles_by_server.setdefault(str(event.data.get("instance")), []).append(event)
     t0 = recorded.fault_at
     victims = victims_of(recorded)
@@ -175,7 +175,7 @@ def _server_changes(recorded: Round) -> Iterator[_ServerChange]:
 
 def _was_leader(recorded: Round, server: str) -> bool:
     """Return whether a server was a leader at some time before the fault."""
-    before = (each.data for each in recorded.events if each.kind == "role" and each.at < recorded.fault_at)
+    before = (each.data for each in recorded.events_of("role") if each.at < recorded.fault_at)
     return any(each.get("instance") == server and each.get("role") in LEADER_ROLES for each in before)
 
 
