@@ -38,7 +38,6 @@ def report(
     Lost data still counts then, and `sign` needs waivers for what the run's own promises found.
     The exit code is that of the run, or 2 when the folder has no run.
     """
-    from chaosblink.judgement.deciding.outcome import decide
     from chaosblink.judgement.run_promises import judge_by_other_promises
     from chaosblink.publish.earlier import EarlierRuns, check_not_own_baseline
     from chaosblink.publish.outputs import judge_and_report, print_run_summary
@@ -50,9 +49,9 @@ def report(
     run = folder_for_report(run)
     judge_by_other_promises(run, promises)  # stores which promises judge the run from now on
     page = judge_and_report(run, earlier)
-    print_run_summary(run)
+    outcome = print_run_summary(run)
     click.echo(f"report: {page}")
-    sys.exit(decide(run).code)
+    sys.exit(outcome.code)
 
 
 def folder_for_report(run: Path) -> Path:
@@ -100,7 +99,6 @@ def combine(
     The exit code is that of one such run, or 2 when the runs do not fit.
     """
     from chaosblink.judgement.deciding import known
-    from chaosblink.judgement.deciding.outcome import decide
     from chaosblink.publish import combining
     from chaosblink.publish.earlier import EarlierRuns
     from chaosblink.publish.outputs import judge_and_report, print_run_summary
@@ -125,11 +123,11 @@ def combine(
             with circumstances.editing(run) as stored:
                 stored.known = known_failures
         page = judge_and_report(run, earlier)
-    print_run_summary(run)
+    outcome = print_run_summary(run)
     if absent:
         click.echo(f"no folder has {', '.join(absent)}")
     click.echo(f"report: {page}")
-    sys.exit(decide(run).code)
+    sys.exit(outcome.code)
 
 
 @contextmanager

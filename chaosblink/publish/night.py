@@ -161,9 +161,10 @@ def _judge_part(night: Path, name: str, part: _PartResult, decision: Decision) -
     verdicts: list[Verdict] = []
     has_failing_promise = False
     if "report" in part.links:
-        check_folder(night / name / "report")
+        run = night / name / "report"
+        check_folder(run)
         with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
-            draft = signing.judge_again(night / name / "report", Path(scratch), decision)
+            draft = signing.judge_again(run, signing.copy_of_run(run, Path(scratch)), decision)
         decision = draft.decision
         verdicts = draft.verdicts
         has_failing_promise = bool(draft.outcome.failing)

@@ -23,6 +23,7 @@ from chaosblink.publish.stored_comparison import answer_for_report, compare_with
 from chaosblink.recording import snapshot, summary_file
 from chaosblink.recording.files import FIGURES, SUMMARY, SUMMARY_MARKDOWN, TREND
 from chaosblink.recording.recorded_run import Run, read_run
+from chaosblink.recording.round_folder import keeping_rounds
 from chaosblink.report import comparison_view, conditions
 from chaosblink.report.experiment_view import experiment_view
 from chaosblink.report.junit import write_junit
@@ -52,34 +53,38 @@ def judge_and_report(run: Path, earlier: EarlierRuns | None = None) -> Path:
     With `earlier`, baseline and trend are looked up; without, the page shows those that the folder holds.
     """
     check_unsigned(run)
-    with _less_garbage_collection():
+    with reading_rounds_once():
         recorded = with_cached_figures(read_run(run))  # so that each round is read only once
         write_verdicts(run, recorded)
-        return _write_outputs(recorded, earlier)
+        return write_outputs(recorded, earlier)
 
 
 @contextmanager
-def _less_garbage_collection() -> Iterator[None]:
-    """Let Python look for reference cycles less often: a round is thousands of records without any."""
-    usual = gc.get_threshold()
-    gc.set_threshold(200_000)
+def reading_rounds_once() -> Iterator[None]:
+    """Keep the rounds that this block reads, and do not search their many records for reference cycles."""
+    was_collecting = gc.isenabled()
+    gc.disable()
     try:
-        yield
+        with keeping_rounds():
+            yield
     finally:
-        gc.set_threshold(*usual)
+        if was_collecting:
+            gc.enable()
 
 
-def print_run_summary(run: Path) -> None:
-    """Print what the report's first page shows; a run that has no summary yet is rendered first."""
+def print_run_summary(run: Path) -> Outcome:
+    """Print what the report's first page shows, and return the outcome; a run without a summary is rendered first."""
     if not (run / SUMMARY).exists():
         write_report(run)
     print_summary(read_summary(run))
-    for suggestion in suggest_acceptances(decide(run)):
+    outcome = decide(run)
+    for suggestion in suggest_acceptances(outcome):
         sentence = textwrap.fill(suggestion.sentence, PIPE_WIDTH, break_long_words=False, break_on_hyphens=False)
         lines = suggestion.lines[:_MAX_SUGGESTED_LINES]
         if more := len(suggestion.lines) - len(lines):
             lines.append(f"# The report has {more} more.")
         click.echo("\n".join(["", sentence, *lines]))
+    return outcome
 
 
 def write_report(run: Path, earlier: EarlierRuns | None = None, decision: Decision | None = None) -> Path:
@@ -90,10 +95,11 @@ def write_report(run: Path, earlier: EarlierRuns | None = None, decision: Decisi
     if not run.is_dir():
         raise NotADirectoryError(f"{run}: no such run folder")
     check_unsigned(run)
-    return _write_outputs(read_run(run), earlier, decision)
+    with reading_rounds_once():
+        return write_outputs(read_run(run), earlier, decision)
 
 
-def _write_outputs(run: Run, earlier: EarlierRuns | None = None, decision: Decision | None = None) -> Path:
+def write_outputs(run: Run, earlier: EarlierRuns | None = None, decision: Decision | None = None) -> Path:
     """Write every output. `decision` is that of a signature, which the page then shows."""
     folder = run.folder
     missing = [*run.problems.values()]  # what is wrong with the folder's files; `verdicts_of` adds to it
@@ -114,7 +120,7 @@ def _write_outputs(run: Run, earlier: EarlierRuns | None = None, decision: Decis
     figures_of_run = replace(figures_of_run, verdict=outcome.word)
 
     # 4. Write what CI and later runs read.
-    write_junit(folder, outcome)
+    write_junit(folder, outcome, run)
     snapshot.write(folder / FIGURES, figures_of_run)
     if earlier:
         earlier.store_baseline_and_trend(folder, figures_of_run)

@@ -27,12 +27,13 @@ from chaosblink.publish.decision_checks import (
     check_wording,
     verdict_words_by_key,
 )
-from chaosblink.publish.outputs import write_report
+from chaosblink.publish.outputs import reading_rounds_once, write_outputs
 from chaosblink.publish.signed_scope import scope_of_verdicts, with_recorded_facts
 from chaosblink.recording.files import SIGNATURE, STATEMENT
-from chaosblink.recording.recorded_run import check_folder
+from chaosblink.recording.recorded_run import Run, check_folder, read_run
 from chaosblink.recording.verdicts import Verdict
 from chaosblink.report.excuses import outcome_warnings, waivers_for_known_failures
+from chaosblink.report.rounds.figures import with_cached_figures
 from chaosblink.signoff import signature
 from chaosblink.signoff.files import SPECIAL, digest, digests, digests_with_lf, is_litter
 from chaosblink.signoff.signature import Decision, Statement
@@ -58,12 +59,13 @@ def sign(run: Path, decision: Decision, key: Path) -> Decision:
     """Sign a run and return the decision with its scope; the folder changes only once the signature exists."""
     check_folder(run)
     files = files_to_sign(run, decision)
-    with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
-        draft = judge_again(run, Path(scratch), decision)
+    with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch, reading_rounds_once():
+        copy = with_cached_figures(copy_of_run(run, Path(scratch)))  # the page needs each round too
+        draft = judge_again(run, copy, decision)
         check_waiver_names(draft.decision, draft.verdicts)
         check_nothing_unwaived(draft.decision, draft.verdicts)
         with _errors_name_original(run, draft.folder):
-            write_report(draft.folder, decision=draft.decision)
+            write_outputs(copy, decision=draft.decision)
         seal(draft.folder, run, files, draft.decision, key)
     return draft.decision
 
@@ -80,12 +82,19 @@ def files_to_sign(folder: Path, decision: Decision) -> dict[str, str]:
     return files
 
 
-def judge_again(run: Path, scratch: Path, decision: Decision) -> Draft:
-    """Judge a copy of the run in `scratch`; PlatformError if that does not give the stored verdicts."""
+def copy_of_run(run: Path, scratch: Path) -> Run:
+    """Return a copy of the run in `scratch`, which can be judged without changing the original."""
     draft = shallow_copy(run, scratch)
     with _errors_name_original(run, draft):
+        return read_run(draft)
+
+
+def judge_again(run: Path, copy: Run, decision: Decision) -> Draft:
+    """Judge the run's copy; PlatformError if that does not give the stored verdicts."""
+    draft = copy.folder
+    with _errors_name_original(run, draft):
         stored = verdict_words_by_key(verdicts_of(draft, []))
-        write_verdicts(draft)
+        write_verdicts(draft, copy)
     verdicts = verdicts_of(draft, [])
     judged = verdict_words_by_key(verdicts)
     if differing := [name for name in stored if judged.get(name) != stored[name]]:

@@ -13,8 +13,9 @@ from __future__ import annotations
 import json
 import zlib
 from collections import deque
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple, TypedDict, TypeVar
@@ -29,6 +30,22 @@ from chaosblink.system import text_files
 Content = TypeVar("Content")
 _IDENTIFYING_KEYS = ("id", "at", "due", "start", "store", "instance")
 """The keys that tell the lines of a recording apart."""
+_MAX_KEPT_RECORDS = 150_000
+"""How many operations and events `keeping_rounds` holds in memory at most. A default run has fewer."""
+_kept: ContextVar[dict[tuple[Path, str, int], Round]] = ContextVar("kept rounds")
+
+
+@contextmanager
+def keeping_rounds() -> Iterator[None]:
+    """Let `load` return the same `Round` each time within this block, in which no round may be changed.
+
+    A report needs some rounds again, to compare experiments and to draw graphs. Of a large run, only the first stay.
+    """
+    token = _kept.set({})
+    try:
+        yield
+    finally:
+        _kept.reset(token)
 
 
 def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
@@ -36,7 +53,24 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
 
     The experiment and the round's number default to the names of the folders.
     """
-    recorded = Round(experiment or folder.parent.name, number or _number_in_name(folder), folder)
+    experiment = experiment or folder.parent.name
+    number = number or _number_in_name(folder)
+    kept = _kept.get({})
+    if recorded := kept.get((folder, experiment, number)):
+        return recorded
+    recorded = _read_round(folder, experiment, number)
+    if sum(map(_count_records, [*kept.values(), recorded])) <= _MAX_KEPT_RECORDS:
+        kept[folder, experiment, number] = recorded
+    return recorded
+
+
+def _count_records(recorded: Round) -> int:
+    recordings = recorded.operations, recorded.events, recorded.applications, recorded.patient, recorded.load or ()
+    return sum(map(len, recordings))
+
+
+def _read_round(folder: Path, experiment: str, number: int) -> Round:
+    recorded = Round(experiment, number, folder)
     stored = _read_required(recorded, files.ROUND, files.read_json_object) or {}
     if original := original_if_copy(folder, stored):
         why = f"{folder.name} is a copy of {original}, so this round is missing"

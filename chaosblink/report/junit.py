@@ -14,12 +14,13 @@ import xml.etree.ElementTree as ElementTree
 from dataclasses import replace
 from pathlib import Path
 
-from chaosblink.history import HistoryError, read_events
 from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.deciding.outcome import Outcome, decide
 from chaosblink.judgement.run_promises import promises_in_force
 from chaosblink.recording import run_facts
-from chaosblink.recording.files import JUNIT, ROUND, TIMELINE, read_object
+from chaosblink.recording.files import JUNIT
+from chaosblink.recording.recorded_run import Run, read_run
+from chaosblink.recording.rounds import Round
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL, NOT_RUN, NOT_TIMED, PASS, Verdict
 from chaosblink.report import outcome_words
 from chaosblink.report.conditions import tested_phrase
@@ -29,13 +30,17 @@ from chaosblink.system import text_files
 
 RUN_SUITE = "run"
 """The name of the cases about the run itself."""
-_NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
+_NOT_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 """Matches the characters that XML 1.0 does not allow."""
 
 
-def write_junit(run: Path, outcome: Outcome | None = None) -> Path:
-    """Write junit.xml into the run folder and return its path; a run that judged nothing has one failing test case."""
+def write_junit(run: Path, outcome: Outcome | None = None, recorded: Run | None = None) -> Path:
+    """Write junit.xml into the run folder and return its path; a run that judged nothing has one failing test case.
+
+    Pass `recorded` if the rounds have been read already. Their outlines are enough.
+    """
     outcome = outcome or decide(run)
+    recorded = recorded or read_run(run)
     facts = run_facts.read(run)
     target = str(facts.get("target", "local"))
     # CI systems track a test by its name, so a reworded promise keeps the released one.
@@ -48,7 +53,7 @@ def write_junit(run: Path, outcome: Outcome | None = None) -> Path:
     for experiment, members in by_experiment.items():
         # An experiment's rounds serve all its promises at once, so those share its time equally.
         judged = sum(verdict.verdict != NOT_RUN for verdict in members)
-        share_s = _duration_s(run, experiment) / max(1, judged)
+        share_s = _duration_s(recorded, experiment) / max(1, judged)
         suite = ElementTree.SubElement(suites, "testsuite", name=xml_text(experiment))
         if what_was_tested := tested_phrase(facts):
             properties = ElementTree.SubElement(suite, "properties")
@@ -94,24 +99,20 @@ def _test_case(experiment: str, verdict: Verdict, share_s: float, outcome: Outco
     return case
 
 
-def _duration_s(run: Path, experiment: str) -> float:
+def _duration_s(run: Run, experiment: str) -> float:
     """Return how long an experiment's rounds, or the conformance suites, took; 0 if unknown."""
     if experiment == CONFORMANCE_LABEL:
-        duration_s = run_facts.read_as_stored(run).get("duration_s")
+        duration_s = run_facts.read_as_stored(run.folder).get("duration_s")
         return float(duration_s) if isinstance(duration_s, int | float) else 0
-    return sum(map(_round_duration_s, (run / experiment).glob("round-*")))
+    return sum(_round_duration_s(one) for each in run.experiments if each.name == experiment for one in each.rounds)
 
 
-def _round_duration_s(folder: Path) -> float:
+def _round_duration_s(recorded: Round) -> float:
     """Return the time from a round's start to its last event; 0 if either is unknown."""
-    began = read_object(folder / ROUND, problems={}).get("monotonic_ns")
-    try:
-        events = read_events(folder / TIMELINE)
-    except (HistoryError, OSError):
-        events = []
-    if not events or not isinstance(began, int):
+    began = recorded.settings.get("monotonic_ns")
+    if not recorded.events or not isinstance(began, int):
         return 0
-    return max(0, events[-1].at - began) / 1e9
+    return max(0, recorded.events[-1].at - began) / 1e9
 
 
 def _details(verdict: Verdict) -> str:
