@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import errno
+import gc
 import os
 import signal
 import stat
@@ -33,6 +35,7 @@ class OneLineErrorGroup(click.Group):
 
     def main(self, *arguments: Any, **options: Any) -> Any:
         """Run the command line, as click does, and print no secret."""
+        _collect_garbage_rarely()
         redaction.learn_from_caller(sys.argv[1:])
         terminal.hide_secrets()
         if signal.getsignal(signal.SIGHUP) == signal.SIG_DFL:  # `nohup` ignores it
@@ -52,6 +55,12 @@ class OneLineErrorGroup(click.Group):
     def recommendable_commands(self) -> Container[str]:
         """Return the commands of `chaosblink` that an error's line may recommend."""
         return DIAGNOSTIC_COMMANDS
+
+
+def _collect_garbage_rarely() -> None:
+    """Let Python search for reference cycles rarely, and not at its exit: imports make many objects, but no garbage."""
+    gc.set_threshold(50_000)
+    atexit.register(gc.freeze)
 
 
 def _discard_unwritable_output() -> None:

@@ -42,7 +42,6 @@ from chaosblink.recording.verdicts import (
     PASS,
     UNKNOWN,
     Measured,
-    PromiseTerms,
     Verdict,
 )
 from chaosblink.system import text_files
@@ -190,7 +189,7 @@ def read_verdicts(run: Path) -> list[Verdict]:
     terms = {
         each.id: terms_of(each) for each in (*promise_file.for_own_experiments(), *run_promises.promises_in_force(run))
     }
-    return [replace(each, terms=terms.get(each.promise, PromiseTerms())) for each in verdicts]
+    return [replace(each, terms=terms[each.promise]) if each.promise in terms else each for each in verdicts]
 
 
 def verdicts_of(run: Path, problems: list[str]) -> list[Verdict]:

@@ -9,7 +9,8 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import fields, replace
+from dataclasses import fields
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +28,8 @@ from chaosblink.recording.verdicts import (
 )
 from chaosblink.system import text_files
 
+_STORED_KEYS = {each.name for each in fields(Verdict)} - {"terms"}
+
 
 def write(file: Path, verdicts: Iterable[Verdict]) -> None:
     """Write a file of verdicts."""
@@ -35,7 +38,13 @@ def write(file: Path, verdicts: Iterable[Verdict]) -> None:
 
 def read(file: Path) -> list[Verdict]:
     """Return the verdicts in a file; OSError, ValueError or TypeError if it is missing or damaged."""
-    return [*map(from_json, json.loads(file.read_text(encoding="utf-8")))]
+    return list(_parse(file.read_text(encoding="utf-8")))
+
+
+@lru_cache(maxsize=4)
+def _parse(text: str) -> list[Verdict]:
+    """Return the verdicts in a file's text. A command reads the same text several times."""
+    return [*map(from_json, json.loads(text))]
 
 
 def read_if_exists(file: Path) -> list[Verdict]:
@@ -57,7 +66,8 @@ def from_json(entry: Mapping[str, Any]) -> Verdict:
     A null counts as empty, and a word that we do not know as unknown. Early releases stored no facts, so these are
     parsed from the reason.
     """
-    Verdict(**entry)  # checks the keys
+    if set(entry) != _STORED_KEYS:
+        Verdict(**entry)  # checks the keys
     texts = ("experiment", "promise", "sentence", "component", "unit", "why", "reproduce")
     upgraded: dict[str, Any] = {name: str(entry[name] or "") for name in texts}
     upgraded |= {
@@ -78,9 +88,10 @@ def _judgement_in(entry: Mapping[str, Any]) -> str:
 
 def _measured_from_json(entry: Mapping[str, Any]) -> Measured:
     stored_fields: dict[str, Any] = {"n": None}
-    stored_fields |= {each.name: entry[each.name] for each in fields(Measured) if each.name in entry}
-    harm = Harm(**entry["harm"]) if entry.get("harm") else None
-    return replace(Measured(**stored_fields), rounds=stored_fields.get("rounds") or [], harm=harm)
+    stored_fields |= {name: entry[name] for name in Measured.__slots__ if name in entry}
+    stored_fields["harm"] = Harm(**entry["harm"]) if entry.get("harm") else None
+    stored_fields["rounds"] = entry.get("rounds") or []
+    return Measured(**stored_fields)
 
 
 # These patterns match the wording of released versions, and must never change.

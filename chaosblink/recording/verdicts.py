@@ -128,8 +128,12 @@ class Measured:
     def to_json(self) -> dict[str, Any]:
         """Return the four figures, and the other fields unless they have their defaults."""
         always_stored = ("rounds", "median", "max", "n")
-        defaults = asdict(Measured())
-        return {name: value for name, value in asdict(self).items() if name in always_stored or value != defaults[name]}
+        stored = {
+            each.name: getattr(self, each.name)
+            for each in fields(self)
+            if each.name in always_stored or getattr(self, each.name) != each.default
+        }
+        return stored | {"harm": asdict(self.harm)} if self.harm else stored
 
 
 @dataclass(frozen=True, slots=True)

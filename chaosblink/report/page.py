@@ -45,6 +45,7 @@ def render_template(template: str | Path, **values: Any) -> str:
         trim_blocks=True,
         lstrip_blocks=True,
         undefined=jinja2.StrictUndefined,
+        optimized=False,  # a page is filled once, so optimizing costs more than it saves
     )
     environment.filters |= {
         "amount": format_amount,

@@ -32,6 +32,7 @@ LITTER = re.compile(
 """Names of files that tools leave in a folder, and that no report reads."""
 ARCHIVE_LITTER = re.compile(r"__MACOSX(/(?!round-).*)?")
 """The folders in which macOS zips its `._` files, except `__MACOSX/round-*`: a report would take that for a round."""
+_BLOCK_BYTES = 65_536
 
 
 class FileChange(NamedTuple):
@@ -81,8 +82,13 @@ def digests(run: Path) -> dict[str, str]:
 def digests_with_lf(run: Path, ordinary_digests: Mapping[str, str]) -> dict[str, str]:
     """Return `digest_with_lf` of each file that contains CRLF."""
     regular = [name for name in ordinary_digests if ordinary_digests[name] not in (FOLDER, SPECIAL)]
-    converted = {name: digest_with_lf(run / name) for name in regular}
+    converted = {name: digest_with_lf(run / name) for name in regular if _contains_cr(run / name)}
     return {name: sha256 for name, sha256 in converted.items() if sha256 not in ("", ordinary_digests[name])}
+
+
+def _contains_cr(path: Path) -> bool:
+    with path.open("rb") as file:
+        return any(b"\r" in block for block in iter(lambda: file.read(_BLOCK_BYTES), b""))
 
 
 def is_litter(name: str, its_digest: str) -> bool:

@@ -10,6 +10,7 @@ import itertools
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TypeGuard
 
 from markupsafe import Markup
@@ -53,7 +54,7 @@ class Style:
     shape: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Scale:
     """Places the values from `low` to `high` on the pixels from `start` to `end`; others go to the nearer end."""
 
@@ -65,11 +66,15 @@ class Scale:
 
     def __call__(self, value: float) -> float:
         """Return the pixel of a value."""
-        stretch = math.log10 if self.logarithmic else float
         clamped = min(max(value, self.low), self.high)
-        span = stretch(self.high) - stretch(self.low)
-        share = (stretch(clamped) - stretch(self.low)) / (span or 1)
+        low, high = self._stretched_ends
+        share = ((math.log10(clamped) if self.logarithmic else clamped) - low) / (high - low or 1)
         return self.start + share * (self.end - self.start)
+
+    @cached_property
+    def _stretched_ends(self) -> tuple[float, float]:
+        stretch = math.log10 if self.logarithmic else float
+        return stretch(self.low), stretch(self.high)
 
     def ticks(self, most: int) -> list[float]:
         """Return round values for an axis: every power of ten, or at most `most` equal steps."""
@@ -83,7 +88,7 @@ class Scale:
 
 def is_number(value: object) -> TypeGuard[int | float]:
     """Return whether a value can be drawn; a metric may be NaN after a division by zero."""
-    return isinstance(value, int | float) and not isinstance(value, bool) and math.isfinite(value)
+    return isinstance(value, (int, float)) and not isinstance(value, bool) and math.isfinite(value)
 
 
 def tick_step(span: float, most: int) -> float:

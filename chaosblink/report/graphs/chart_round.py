@@ -51,8 +51,9 @@ def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 1000.0) -
             samples[str(event.data.get("instance", ""))].append((event.at, event.data["percent"]))
     sums: dict[tuple[float, str], float] = defaultdict(float)
     for instance, used in samples.items():
+        component = _component_of_server(instance)
         for at, percents in group_into_bins(used, t0, bin_ms):
-            sums[at, _component_of_server(instance)] += fmean(percents)
+            sums[at, component] += fmean(percents)
     return [{"at": at, "name": name, "percent": round(percent, 1)} for (at, name), percent in sorted(sums.items())]
 
 
