@@ -110,7 +110,8 @@ def test_a_restart_by_the_undo_and_the_limits_of_a_full_disk_are_told_once():
     one = killed()
     assert not [*describe_disk_fault([one])]
     one.recorded.fault_events("bitten")[0].data["proof"] = {"victims": [{"differs": "A real one differs."}]}
-    one.recorded.events.append(Event(T0 + SECOND, "fault", {"event": "reverted", "notes": ["db1 was stuck"]}))
+    undo = Event(T0 + SECOND, "fault", {"event": "reverted", "notes": ["db1 was stuck"]})
+    one = replace(one, recorded=replace(one.recorded, events=[*one.recorded.events, undo]))
     assert [*describe_disk_fault([one, one])] == ["db1 was stuck.", "The full disk was simulated. A real one differs."]
 
 

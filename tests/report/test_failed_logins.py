@@ -113,7 +113,7 @@ def test_a_return_is_not_blamed_for_a_login_that_was_already_stuck():
 
 def test_a_server_that_the_observer_does_not_ask_returns_with_the_undo():
     recorded = round_of(LATE, victim="edge-0")
-    recorded.events.append(Event(T0 + 9 * 10**9, "fault", {"event": "reverted"}))
+    recorded = replace(recorded, events=[*recorded.events, Event(T0 + 9 * 10**9, "fault", {"event": "reverted"})])
     assert "after edge-0 returned" in finding(recorded).causes[0]
 
 
