@@ -64,12 +64,13 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
             create_network_and_files(layout, state, vault_binary)
             if zitadel_binary:
                 install_program(zitadel_binary, state / "bin" / "zitadel")
-            unpack_packages(layout, state, progress)
             progress(f"{len(layout.instances())} instances, addresses {layout.prefix}.0/24")
             write_supervisor_configuration(layout, state)
             Supervisor(state).launch()
             if start:
-                start_servers(LocalTarget(name), progress)
+                start_servers(LocalTarget(name), progress)  # unpacks the packages while the first servers start
+            else:
+                unpack_packages(layout, state, progress)
         except BaseException as error:
             with interrupts_ignored():
                 keep_logs(state, error, progress)

@@ -315,6 +315,7 @@ set_up() {
   step "the secrets are written" write_secrets
   step "Vault has the CA" take_over_ca
   step "the roles are written" write_roles
+  say "the roles are written" # a local platform starts Vault's clients at this line
   # shellcheck disable=SC2086 # one argument per peer
   wait_until_unsealed $PEERS
   step "every node is a voter" all_vote
