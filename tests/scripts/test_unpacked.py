@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -47,6 +48,18 @@ def test_packages_and_what_they_need_are_unpacked_and_nothing_is_installed(machi
     assert len(told) == 1
 
 
+def test_apt_is_asked_again_only_after_its_files_have_changed(needing: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    status = needing / "status"
+    status.touch()
+    monkeypatch.setattr(unpacked, "DPKG_STATUS", status)
+    place = unpacked.ensure_unpacked(["thing"], needing, print)
+    asked = Mock(wraps=unpacked._packages_to_download)
+    monkeypatch.setattr(unpacked, "_packages_to_download", asked)
+    assert (unpacked.ensure_unpacked(["thing"], needing, print), asked.call_count) == (place, 0)
+    os.utime(status, (0, 0))
+    assert (unpacked.ensure_unpacked(["thing"], needing, print), asked.call_count) == (place, 1)
+
+
 def test_their_users_are_added_to_those_of_the_machine(needing: Path) -> None:
     accounts = (unpacked.ensure_unpacked(["thing"], needing, print) / "etc/passwd").read_text()
     assert accounts.startswith(Path("/etc/passwd").read_text())
@@ -80,4 +93,4 @@ def test_two_platforms_may_unpack_at_the_same_time(needing: Path) -> None:
     place = unpacked.ensure_unpacked(
         ["thing"], needing, lambda _: others.append(unpacked.ensure_unpacked(["thing"], needing, print))
     )
-    assert others == [place] == list(place.parent.iterdir())
+    assert others == [place] == list({each.resolve() for each in place.parent.iterdir()})

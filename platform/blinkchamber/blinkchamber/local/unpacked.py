@@ -13,6 +13,7 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
@@ -22,6 +23,8 @@ from chaosblink.system.environment import tool_environment
 
 FIRST_RESERVED_UID = 65000
 """Debian's policy (9.2.2) reserves the ids from here on, so that no package and no user has them."""
+DPKG_STATUS = Path("/var/lib/dpkg/status")
+APT_LISTS = Path("/var/lib/apt/lists")
 APT_TIMEOUT_S = 300.0
 """Seconds for one call of apt-get or dpkg: thirty times what 60 packages need."""
 MOUNT_OVERLAYS_SCRIPT = (
@@ -60,15 +63,32 @@ def ensure_unpacked(components: Iterable[str], root: Path, progress: Callable[[s
     components = sorted(components)
     wanted = [package for component in components for package in packages_to_unpack(component)]
     users = [user for component in components for user in _header_words("Users", component)]
+    # apt needs seconds to say what is missing, so a link keeps its answer for as long as its files stay the same.
+    apts_files = filter(Path.exists, [DPKG_STATUS, *sorted(APT_LISTS.glob("*_Packages*"))])
+    changed = [str(file.stat().st_mtime_ns) for file in apts_files]
+    link = root / "unpacked" / f"for-{_key(*wanted, *users, *changed)}"
+    if link.exists():
+        return link.resolve()
+    destination = _unpack_unless_there(wanted, users, root, progress)
+    with suppress(FileExistsError):  # another platform's `up` was quicker
+        link.symlink_to(destination.name)
+    return destination
+
+
+def _key(*words: str) -> str:
+    """Return a hash of these words and of this machine's accounts, which go into the folder too."""
+    accounts = [Path("/etc", name).read_text() for name in ("passwd", "group")]
+    return hashlib.sha256("\n".join([*words, *accounts]).encode()).hexdigest()[:12]
+
+
+def _unpack_unless_there(wanted: list[str], users: list[str], root: Path, progress: Callable[[str], None]) -> Path:
+    """Return the folder with the versions that apt would install now; its name is a hash of all that goes into it."""
     try:
         to_download = _packages_to_download(wanted)
     except PlatformError:  # the lists of packages are missing or too old
         _run("apt-get", "update")
         to_download = _packages_to_download(wanted)
-    # The folder's name is a hash of everything that goes into it.
-    accounts = [Path("/etc", name).read_text() for name in ("passwd", "group")]
-    key = hashlib.sha256("\n".join([*to_download, *users, *accounts]).encode()).hexdigest()[:12]
-    destination = root / "unpacked" / key
+    destination = root / "unpacked" / _key(*to_download, *users)
     if not destination.exists():
         progress(f"unpacking {len(to_download)} Debian packages, which are not installed")
         destination.parent.mkdir(exist_ok=True)
