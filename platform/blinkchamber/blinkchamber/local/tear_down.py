@@ -11,6 +11,7 @@ import os
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import filelock
@@ -53,10 +54,15 @@ def remove_platform(layout: Layout, state: Path) -> None:
     elif not network.name_is_reused(layout):  # else those namespaces now belong to another platform
         _end_processes(layout, state)
         network.destroy(layout)
-    for entry in state.iterdir():
-        if entry.is_dir() and not entry.is_symlink():
-            shutil.rmtree(entry)
+    with ThreadPoolExecutor() as pool:  # the servers' data is thousands of files, and each waits for the disk
+        list(pool.map(shutil.rmtree, filter(_is_real_folder, state.glob("instances/*"))))
+    for entry in filter(_is_real_folder, state.iterdir()):
+        shutil.rmtree(entry)
     shutil.rmtree(state)  # the record last, so that an interrupted removal can be repeated
+
+
+def _is_real_folder(path: Path) -> bool:
+    return path.is_dir() and not path.is_symlink() and not path.parent.is_symlink()
 
 
 def _free_shared_memory(layout: Layout, state: Path) -> None:
