@@ -18,6 +18,8 @@ from chaosblink.waiting import until
 PROGRAM = shutil.which("chromium") or shutil.which("google-chrome") or ""
 STARTS_S = 60.0
 QUIET = "--headless=new --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-sync"
+FRUGAL = "--no-startup-window --disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup"
+"""Leaves out a first tab and the pages of the address bar, which take most of the CPU at the browser's start."""
 
 
 class Browser:
@@ -25,7 +27,8 @@ class Browser:
 
     def __init__(self, folder: Path, address: str) -> None:
         # Chromium refuses to run as root with its sandbox; here it only opens the platform's pages.
-        options = [*QUIET.split(), "--no-sandbox", "--remote-debugging-port=0", f"--user-data-dir={folder}"]
+        options = [*QUIET.split(), *FRUGAL.split(), "--no-sandbox"]
+        options += ["--remote-debugging-port=0", f"--user-data-dir={folder}"]
         options += [f"--host-resolver-rules=MAP * {address}, EXCLUDE 127.0.0.1", "--ignore-certificate-errors"]
         self._port_file = folder / "DevToolsActivePort"
         self._process = subprocess.Popen([PROGRAM, *options], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
