@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cache
 
 import pytest
 
@@ -14,11 +15,12 @@ from chaosblink.platforms import PlatformError, Target
 WITH_FORMULA = ("vault", "postgresql", "redis", "identity", "eventrelay")
 BOUND_BY_IT = ("replica", "volume", "fileservice", "videoapp")
 """Their promises are equal to the formula's result."""
+load_promises = cache(promises.load)
 
 
 def promised_ms(component: str, kind: str) -> float:
     """Return the limit for the configured outage: its own promise, otherwise the shortest promised outage."""
-    known = [promise.on(kind) for promise in promises.load()]
+    known = [promise.on(kind) for promise in load_promises()]
     its_promises = [promise for promise in known if promise.component == component and promise.unit == "ms"]
     about = [promise for promise in its_promises if promise.checker == "configured"]
     bounds = [p.bound for p in about or its_promises if p.checker in ("configured", "outage") and p.bound is not None]
@@ -26,6 +28,7 @@ def promised_ms(component: str, kind: str) -> float:
     return min(bounds)
 
 
+@pytest.mark.xdist_group("promises")  # one worker reads them
 @pytest.mark.parametrize("component", WITH_FORMULA)
 def test_the_live_configuration_keeps_the_promise_of(
     target: Target, component: str, record_property: Callable[[str, object], None]
