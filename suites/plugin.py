@@ -1,8 +1,14 @@
 """The pytest plug-in of the tests in suites/: their options, their order, and the fixtures that give them a platform.
 
-There are three kinds of test. Conformance tests (fixture `target`) share a running BlinkChamber, except those marked
-`disturbs`, which lock it for themselves. Tests with the fixture `chaos` inject faults. Tests with the fixture
-`recording` judge an experiment that this session runs, or that the `chaosblink run` which started pytest has run.
+There are three kinds of test. Conformance tests (fixture `target`) share a running BlinkChamber. Tests with the fixture
+`chaos` inject faults. Tests with the fixture `recording` judge an experiment that this session runs, or that the
+`chaosblink run` which started pytest has run.
+
+A conformance test that is marked `disturbs` locks the parts that it names (`NAMED_PARTS`), or else the whole platform.
+Beside it, only tests run that are marked `unaffected_by` those parts.
+
+Most of the time goes into a few tests that wait. They form *lanes* of about equal length, each with a worker of its
+own, while another worker runs the short tests.
 """
 
 from __future__ import annotations
@@ -18,8 +24,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from chaosblink import components
-from chaosblink.experiments import plan
-from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.options import JUDGING_OPTIONS, Options
 from chaosblink.platforms import DEFAULT_NAME, PlatformError, Target, open_target
 from chaosblink.pytest_plugin import ENCLOSING_RUN, SESSION_FOLDER
@@ -29,6 +33,7 @@ from suites.sentences import sentence_of
 
 if TYPE_CHECKING:
     from blinkchamber.conformance.soak_clients import ClientSoakResult
+    from chaosblink.experiments.experiment import Experiment
     from chaosblink.runs.run import Recording, Session
 
 BAD_INPUT = 2
@@ -41,6 +46,16 @@ _NEXT_HOLDER = pytest.StashKey[pytest.Item]()
 CHOICES = [option for option in fields(Options) if option.name not in JUDGING_OPTIONS]
 """Options of a chaos run that a suite knows as well."""
 SUITES = Path(__file__).parent
+NAMED_PARTS = ("events", "redis", "sentinel", "storage")
+"""What a test can disturb without the whole platform.
+
+- events: it pauses or counts identity's events, which every login writes.
+- redis: it stops the last Redis set. The first set, with the cache and the events, keeps working.
+- sentinel: it stops the first Sentinel.
+- storage: it stops a replica of the volume.
+"""
+PARTS = (*NAMED_PARTS, "rest")
+"""The whole platform. Every test needs the rest."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -73,7 +88,9 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers", "soak: sends many events, mails or films during a series of kills; needs --soak NUMBER"
     )
-    config.addinivalue_line("markers", "disturbs: takes an instance away for a moment, so no other test runs beside it")
+    config.addinivalue_line("markers", "disturbs(*parts): locks these parts of the platform; by default all of it")
+    config.addinivalue_line("markers", "unaffected_by(*parts): may run while another test disturbs these parts")
+    config.addinivalue_line("markers", "lane(name): slow tests that one worker runs in a row, from the start")
     config.addinivalue_line("markers", "measures_time: is sensitive to a busy machine's delays, so it runs alone")
     config.addinivalue_line("markers", "changes_checkout: adds files that other tests would read, so it runs alone")
     config.addinivalue_line("markers", "long: runs in `make test-long`, to keep `make test` short")
@@ -83,41 +100,35 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Attach what a verdict says about its test, and give all disturbing tests to one worker.
-
-    The other workers can meanwhile run tests that need no platform.
-    """
+    """Attach what a verdict says about its test, and give the tests of a lane to one worker."""
     if isinstance(item, pytest.Function) and item.path.is_relative_to(SUITES):
         item.user_properties.append(("sentence", sentence_of(item)))
     if defect := item.get_closest_marker("confirms_defect"):
         item.user_properties.append(("confirms_defect", defect.args[0]))
-    if _disturbs(item):
-        item.add_marker(pytest.mark.xdist_group("disturbs"))
+    if lane := _lane(item):
+        item.add_marker(pytest.mark.xdist_group(lane))
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Keep the tests of the chosen experiments, in the order that the seed draws; those marked `soak` if asked for.
 
-    Tests that need the platform exclusively run first, beside those that need no platform. If they ran last, all
-    workers would wait for them. The kills follow conformance. Recordings keep the platform, so they are last.
+    The kills follow conformance. Recordings keep the platform, so they are last.
     """
     chosen: list[str] = []
     under_way = getattr(config, ENCLOSING_RUN, None)
     if under_way:  # it holds the platform, so that no conformance test can run beside it
         chosen, items[:] = under_way.experiments, [item for item in items if not _uses_platform(item)]
     elif any(map(_experiment, items)):  # reading all experiments takes a second
+        from chaosblink.experiments import plan  # no worker of a conformance run needs its imports
+
         with _refusals():
             options = _options(config)
             chosen = [each.name for each in plan.in_run_order(_chosen(options, warnings.warn), options.seed)]
 
-    def order(item: pytest.Item) -> tuple[int, int]:
-        if _disturbs(item):
-            return 0, 0
+    def order(item: pytest.Item) -> tuple[int, ...]:
         if name := _experiment(item):
-            return 4, chosen.index(name)
-        if _injects_faults(item):
-            return 3, 0
-        return (2, 0) if _uses_platform(item) else (1, 0)
+            return 2, chosen.index(name)
+        return (1,) if _injects_faults(item) else (0, *_conformance_order(item))
 
     soak = config.getoption("--soak")
     selected = [
@@ -132,6 +143,18 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         _hand_on_options(config)
 
 
+def _conformance_order(item: pytest.Item) -> tuple[int, ...]:
+    """Return a sort key with which few workers wait for a lock, or for a long test at the end.
+
+    The lanes come first, each with its disturbing tests in front. Otherwise, the more parts a test needs, the later
+    it comes. Tests that need the platform alone are last.
+    """
+    disturbed = _disturbed_parts(item)
+    if disturbed == PARTS:
+        return (2,)
+    return 0 if _lane(item) else 1, -len(disturbed), len(_needed_parts(item))
+
+
 def _hand_on_options(config: pytest.Config) -> None:
     """Give the suites' own options to the fixture `chaos`, except those that choose experiments."""
     with _refusals():
@@ -143,7 +166,7 @@ def _hand_on_options(config: pytest.Config) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Lock the platform for a conformance test before its first fixture, exclusively if it is marked `disturbs`.
+    """Lock the parts of the platform that a conformance test needs or disturbs, before its first fixture.
 
     A fixture could not do that, because module fixtures, which also log in, are set up before those of a test.
     """
@@ -163,7 +186,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
         elif _why_not_here(item, target):
             return (yield)
         else:
-            held.enter_context(locks.hold_for_one_test(target, alone=_disturbs(item)))
+            held.enter_context(locks.hold_for_one_test(target, _needed_parts(item), _disturbed_parts(item)))
         result = yield
         if successor := item.stash.get(_NEXT_HOLDER, None):  # or else a long test of another worker could slip in
             successor.stash[_INHERITED_LOCK] = held.pop_all()
@@ -171,8 +194,10 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
 
 def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> None:
-    """Let a disturbing test pass its lock on to the next one."""
-    if nextitem and _disturbs(item) and _disturbs(nextitem) and not item.config.stash[WITH_KILLS]:
+    """Let a disturbing test pass its locks on to the next one, if they are all that it needs."""
+    if not nextitem or not _disturbed_parts(nextitem) or item.config.stash[WITH_KILLS]:
+        return
+    if (_disturbed_parts(item), _needed_parts(item)) == (_disturbed_parts(nextitem), _needed_parts(nextitem)):
         item.stash[_NEXT_HOLDER] = nextitem
 
 
@@ -260,8 +285,34 @@ def _uses_platform(item: pytest.Item) -> bool:
     return "shared_platform" in getattr(item, "fixturenames", ())
 
 
-def _disturbs(item: pytest.Item) -> bool:
-    return _uses_platform(item) and item.get_closest_marker("disturbs") is not None
+def _disturbed_parts(item: pytest.Item) -> tuple[str, ...]:
+    """Return the parts of the platform that a test needs for itself alone."""
+    if not _uses_platform(item) or not item.get_closest_marker("disturbs"):
+        return ()
+    return _parts_named_by(item, "disturbs") or PARTS
+
+
+def _lane(item: pytest.Item) -> str:
+    """Return the name of a test's lane; empty if it has none. Each part has a lane for the tests that disturb it."""
+    if parts := _disturbed_parts(item):
+        return parts[-1]
+    marker = item.get_closest_marker("lane")
+    return marker.args[0] if marker else ""
+
+
+def _needed_parts(item: pytest.Item) -> set[str]:
+    """Return the parts of the platform that no other test may disturb during this one."""
+    return set(PARTS).difference(_parts_named_by(item, "unaffected_by")) if _uses_platform(item) else set()
+
+
+def _parts_named_by(item: pytest.Item, name: str) -> tuple[str, ...]:
+    """Return the arguments of a test's marker. A misspelt part would lock nothing, so it ends pytest."""
+    marker = item.get_closest_marker(name)
+    parts = marker.args if marker else ()
+    if unknown := [part for part in parts if part not in NAMED_PARTS]:
+        why = f"{item.nodeid}: {name} knows {', '.join(NAMED_PARTS)}, but not {unknown[0]!r}"
+        pytest.exit(f"chaosblink: {why}", returncode=BAD_INPUT)
+    return parts
 
 
 def _injects_faults(item: pytest.Item) -> bool:

@@ -11,6 +11,8 @@ from blinkchamber.components.postgresql import Postgresql
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
 
+pytestmark = pytest.mark.unaffected_by("events", "sentinel", "storage")
+
 
 @pytest.fixture
 def backup(target: Target) -> Backup:
@@ -26,10 +28,11 @@ def test_no_commit_waits_for_the_backups_standby(target: Target, backup: Backup)
 
 
 @pytest.mark.only_on("local", "in a cluster the drill runs in the backup's pod")
+@pytest.mark.lane("backup")
 def test_every_store_comes_back_as_it_was_when_it_was_backed_up(target: Target, backup: Backup) -> None:
     """Every store is restored as it was at the time of its backup."""
     assert backup.instances()
-    drills = list(restore_drill(target))
+    drills = list(restore_drill(target, side_by_side=True))
     assert {drill.store: (drill.earlier_missing, drill.later_restored) for drill in drills} == dict.fromkeys(
         RESTORED_SERVER_PORTS, (0, 0)
     )

@@ -32,6 +32,7 @@ WITHIN_S = 5.0
 HARMLESS = {"dheat", "inappropriate_version_fallback", "lucky13"}
 """Findings that do not matter: every key exchange costs a server more than its client; there is nothing below TLS 1.2
 to fall back to; OpenSSL and Go process CBC suites in constant time."""
+pytestmark = pytest.mark.unaffected_by("events", "sentinel", "storage")  # tests stop only the first Sentinel
 one_scanner = pytest.mark.xdist_group("scanner")
 
 

@@ -74,6 +74,7 @@ def history(target: Target, request: pytest.FixtureRequest) -> story.Story:
     return _STORIES[target.name]
 
 
+pytestmark = pytest.mark.unaffected_by("sentinel", "storage", "redis")
 one_story = pytest.mark.xdist_group("event-story")
 
 
@@ -117,6 +118,7 @@ def test_batches_are_of_100_events_or_1_s_by_what_every_instance_has_in_force(ta
         assert (settings["batch_size"], settings["batch_ms"]) == (BATCH_SIZE, BATCH_MS), instance.name
 
 
+@pytest.mark.unaffected_by("sentinel", "storage")  # it asks every Redis set
 def test_the_queues_are_in_database_1_of_set_1_and_nowhere_else(target: Target) -> None:
     """The event queues are only in database 1 of the first Redis set."""
     found: dict[tuple[int, int], set[str]] = {}
@@ -237,7 +239,7 @@ def test_who_is_active_is_told_in_the_metrics(target: Target) -> None:
         assert number(target, asked(target)[name][0], "eventrelay_lag_seconds") == 0, f"{name} sends nothing"
 
 
-@pytest.mark.disturbs
+@pytest.mark.disturbs("events")
 def test_the_depth_and_the_events_told_are_those_of_the_lists(target: Target) -> None:
     """The metrics report the true numbers of waiting, sent and delivered events.
 
@@ -274,7 +276,7 @@ def test_the_depth_and_the_events_told_are_those_of_the_lists(target: Target) ->
     )
 
 
-@pytest.mark.disturbs
+@pytest.mark.disturbs("events")
 def test_what_waits_is_delivered_by_priority(target: Target) -> None:
     """Waiting events are delivered in order of priority.
 
@@ -291,7 +293,7 @@ def test_what_waits_is_delivered_by_priority(target: Target) -> None:
     assert order == sorted(order, key=QUEUES.index), "a list was left before it was empty"
 
 
-@pytest.mark.disturbs
+@pytest.mark.disturbs("events")
 def test_an_element_is_one_compressed_batch(target: Target) -> None:
     """Events are queued in compressed batches.
 
@@ -322,7 +324,7 @@ def _ended(batches: list[list[dict[str, object]]]) -> set[object]:
     return {event["aggregate_id"] for batch in batches for event in batch if event["name"] == "auth.logout"}
 
 
-@pytest.mark.disturbs
+@pytest.mark.disturbs("events")
 def test_the_lag_is_told_while_an_event_waits_for_its_batch_and_is_gone_afterwards(target: Target) -> None:
     """The lag metric rises while an event waits, and returns to zero afterwards."""
     relay, bound = active(target), Eventrelay(target).bound()
@@ -343,7 +345,7 @@ def test_the_lag_is_told_while_an_event_waits_for_its_batch_and_is_gone_afterwar
     require_in_time([(now - int(seen_lag * 1e9), now)], bound.ms, machine)
 
 
-@pytest.mark.disturbs
+@pytest.mark.disturbs("events")
 def test_events_wait_behind_an_open_transaction_and_go_when_it_ends(target: Target) -> None:
     """Events are held back while an older transaction is open, and are sent when it ends.
 

@@ -128,7 +128,8 @@ def test_10_one_address_follows_the_master(target: Target) -> None:
     assert identities[0]["run_id"] == identities[1]["run_id"]
 
 
-@pytest.mark.disturbs
+@pytest.mark.disturbs("events")
+@pytest.mark.unaffected_by("redis", "sentinel", "storage")
 @pytest.mark.confirms_defect(10)
 def test_10_identity_writes_its_events_into_the_database_alone(target: Target) -> None:
     """Known defect of the design: without an event relay, no login event reaches the queues in Redis.
@@ -201,6 +202,7 @@ def drop(administrator: psycopg.Connection[Any], database: str) -> None:
     administrator.execute(f"DROP DATABASE {database} WITH (FORCE)".encode())
 
 
+@pytest.mark.unaffected_by("redis", "sentinel", "storage")  # its transaction holds events back
 def test_14_a_dump_restores_row_for_row(target: Target, tmp_path: Path) -> None:
     """A PostgreSQL dump is restored without any difference.
 

@@ -201,7 +201,8 @@ def test_7_a_dead_server_has_no_sample_and_the_alert_never_fires(sealed: Scratch
     sealed.start(unseal=False)
 
 
-@pytest.mark.disturbs
+@pytest.mark.disturbs("sentinel")
+@pytest.mark.unaffected_by("events", "redis", "storage")
 @pytest.mark.only_on("local", "a kubelet restarts stopped servers")
 def test_7_the_platforms_alert_sees_a_dead_server(target: Target, prometheus: Prometheus) -> None:
     """The platform's alert notices a dead server."""

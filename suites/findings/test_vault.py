@@ -24,8 +24,10 @@ from chaosblink.platforms import PlatformError, Target
 from chaosblink.system.state import write_private
 from chaosblink.waiting import Timeout, until
 
-lone_server = pytest.mark.xdist_group("lone-vault")
-"""Tests that share the server `lone` run in one process; the others start their own servers in parallel."""
+scratch_lane = pytest.mark.lane("scratch-vault")
+"""Tests that share the server `lone` must run in one process, and the slow ones must start early."""
+
+pytestmark = pytest.mark.unaffected_by("events", "redis", "sentinel", "storage")
 
 DOCUMENTS_POLICY = 'path "secret/data/postgres/*" {\n  capabilities = ["read"]\n}\n'
 
@@ -92,7 +94,7 @@ EOT
     return done.returncode, done.stdout + done.stderr, rendered.read_text().strip() if rendered.exists() else ""
 
 
-@lone_server
+@scratch_lane
 @pytest.mark.confirms_defect(1)
 def test_1_a_policy_on_a_glob_does_not_cover_the_path_itself(lone: ScratchVault) -> None:
     """Known defect of the design: the documented Vault policy does not cover the secret that is injected."""
@@ -114,7 +116,7 @@ def test_1_the_platforms_policies_cover_both(target: Target) -> None:
         assert vault.ask("GET", "secret/data/other").status_code == 403
 
 
-@lone_server
+@scratch_lane
 @pytest.mark.confirms_defect(2)
 def test_2_a_key_behind_a_hash_is_dropped_and_picks_nothing(lone: ScratchVault, tmp_path: Path) -> None:
     """Known defect of the design: the documented annotation injects the whole secret, not its password.
@@ -129,7 +131,7 @@ def test_2_a_key_behind_a_hash_is_dropped_and_picks_nothing(lone: ScratchVault, 
     assert "data: map[password:of-the-document]" in rendered
 
 
-@lone_server
+@scratch_lane
 def test_2_a_template_picks_the_key(lone: ScratchVault, tmp_path: Path) -> None:
     """A Vault Agent template can pick one key from a secret."""
     picked = '{{ with secret "secret/data/postgres" }}{{ .Data.data.password }}{{ end }}'
@@ -151,6 +153,7 @@ def test_2_the_platform_picks_the_key_in_a_template(target: Target) -> None:
 
 
 @pytest.mark.confirms_defect(3)
+@scratch_lane
 def test_3_a_new_node_that_knows_only_vault_0_cannot_join_while_that_is_gone(scratch: ScratchVaultFactory) -> None:
     """Known defect of the design: a new Vault server cannot join while vault-0 is down.
 
@@ -312,7 +315,7 @@ def test_12_on_the_platform_a_listener_reads_neither_secret_nor_token(target: Ta
         vault.ask("DELETE", f"secret/metadata/{path}")
 
 
-@lone_server
+@scratch_lane
 @pytest.mark.confirms_defect(16)
 def test_16_a_snapshot_needs_force_in_a_fresh_vault(scratch: ScratchVaultFactory, lone: ScratchVault) -> None:
     """Known defect of the design: a fresh Vault refuses a snapshot unless the restore is forced.
@@ -329,7 +332,7 @@ def test_16_a_snapshot_needs_force_in_a_fresh_vault(scratch: ScratchVaultFactory
         fresh.stop()
 
 
-@lone_server
+@scratch_lane
 def test_16_with_the_same_seal_key_the_secrets_are_back(scratch: ScratchVaultFactory, lone: ScratchVault) -> None:
     """A fresh Vault with the same seal key restores a secret from a snapshot.
 
@@ -367,7 +370,7 @@ def test_16_operator_init_fails_on_a_vault_that_set_itself_up(target: Target) ->
     assert "already initialized" in answer.text
 
 
-@lone_server
+@scratch_lane
 def test_16_operator_init_works_where_set_up_is_switched_off(lone: ScratchVault) -> None:
     """A Vault without automatic setup can be initialised by hand, but only once.
 

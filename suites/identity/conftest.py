@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
+from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
@@ -11,6 +13,7 @@ from blinkchamber.components.identity import HOST, is_stand_in
 from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink.clients.spec import read_secret_file
 from chaosblink.platforms import Target
+from suites.identity import sdk
 
 for name in ("logins", "machines", "refusals", "parties"):
     pytest.register_assert_rewrite(f"suites.identity.contract_{name}")
@@ -19,6 +22,15 @@ from suites.identity.contract_machines import add_machine  # noqa: E402 - after 
 from suites.identity.contract_parties import Issuer, Person  # noqa: E402 - after the line that makes their assertions speak
 from suites.identity.name_resolution import resolving  # noqa: E402 - after the line that makes their assertions speak
 from suites.identity.stand_in_only import instead  # noqa: E402 - after the line that makes their assertions speak
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Import the SDK before a test waits for its turn on the platform, and not afterwards."""
+    if "issuer" in getattr(item, "fixturenames", ()) and item.path.parent == Path(__file__).parent:
+        with suppress(ImportError):  # the test reports it
+            sdk.load()
+    return (yield)
 
 
 @pytest.fixture

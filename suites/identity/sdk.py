@@ -6,11 +6,17 @@ Its import takes four seconds of CPU, which pytest processes that only collect t
 from __future__ import annotations
 
 import importlib
+from types import ModuleType
 from typing import Any
+
+
+def load() -> ModuleType:
+    """Import the SDK."""
+    return importlib.import_module("zitadel_client")
 
 
 def __getattr__(name: str) -> Any:
     """Return the SDK's attribute (PEP 562), except those that pytest queries on every object."""
     if name.startswith("__"):
         raise AttributeError(name)
-    return getattr(importlib.import_module("zitadel_client"), name)
+    return getattr(load(), name)

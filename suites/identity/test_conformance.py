@@ -18,8 +18,13 @@ from suites.identity.contract_machines import *  # noqa: F403
 from suites.identity.contract_parties import Issuer, Login, Person
 from suites.identity.contract_refusals import *  # noqa: F403
 
-# One worker runs them all, because ZITADEL's SDK takes several seconds to import.
-pytestmark = [pytest.mark.usefixtures("stand_in"), pytest.mark.xdist_group("identity")]
+# One worker runs them all, because ZITADEL's SDK takes several seconds to import. It loads while their logins
+# must still wait for the lane `events`.
+pytestmark = [
+    pytest.mark.usefixtures("stand_in"),
+    pytest.mark.lane("storage"),
+    pytest.mark.unaffected_by("redis", "sentinel", "storage"),
+]
 OWNERS_METRICS = (
     "zitadel_auth_requests_total",
     "zitadel_auth_failures_total",

@@ -30,6 +30,8 @@ SENDER, RECIPIENT = f"user-30@{DOMAIN}", f"user-31@{DOMAIN}"
 """The load uses other addresses."""
 WITHIN_S = 10.0
 
+pytestmark = pytest.mark.unaffected_by("events", "redis", "sentinel", "storage")
+
 
 class Mail:
     """A mail front, accessed by the usual mail protocols."""
@@ -161,25 +163,6 @@ def test_a_person_reads_and_writes_in_the_webmail(mailfront: Mail) -> None:
     mailfront.arrived(identity)
 
 
-def test_a_wrong_password_opens_nothing(mailfront: Mail) -> None:
-    """The mail servers refuse a wrong password.
-
-    Try all four ways at once, because each refusal is delayed by seconds.
-    """
-    mailfront.password = "wrong"
-    with mailfront.submission() as client, ThreadPoolExecutor() as pool:
-        smtp = pool.submit(client.login, SENDER, "wrong")
-        imap, pop = pool.submit(mailfront.mailbox), pool.submit(mailfront.pop)
-        assert mailfront.browser().log_in(SENDER, "wrong") == 401
-    with pytest.raises(smtplib.SMTPAuthenticationError) as refused:
-        smtp.result()
-    assert refused.value.smtp_code == 535
-    with pytest.raises(imaplib.IMAP4.error, match="AUTHENTICATIONFAILED"):
-        imap.result()
-    with pytest.raises(poplib.error_proto, match="AUTH"):
-        pop.result()
-
-
 def test_nobody_sends_without_a_login(mailfront: Mail) -> None:
     """Nobody can send mail without logging in."""
     with mailfront.submission() as client:
@@ -274,3 +257,23 @@ def test_postfix_has_nothing_to_send_mail_away_with(mailfront: Mail) -> None:
         commands = [line.split()[-1] for line in services.read_text().splitlines() if not line.startswith("#")]
         assert "lmtp" in commands
         assert not {"smtp", "pipe", "local", "virtual"} & set(commands)
+
+
+def test_a_wrong_password_opens_nothing(mailfront: Mail) -> None:
+    """The mail servers refuse a wrong password.
+
+    Try all four ways at once, because each refusal is delayed by seconds. So is the next login from this address, which
+    is why this test is the last.
+    """
+    mailfront.password = "wrong"
+    with mailfront.submission() as client, ThreadPoolExecutor() as pool:
+        smtp = pool.submit(client.login, SENDER, "wrong")
+        imap, pop = pool.submit(mailfront.mailbox), pool.submit(mailfront.pop)
+        assert mailfront.browser().log_in(SENDER, "wrong") == 401
+    with pytest.raises(smtplib.SMTPAuthenticationError) as refused:
+        smtp.result()
+    assert refused.value.smtp_code == 535
+    with pytest.raises(imaplib.IMAP4.error, match="AUTHENTICATIONFAILED"):
+        imap.result()
+    with pytest.raises(poplib.error_proto, match="AUTH"):
+        pop.result()

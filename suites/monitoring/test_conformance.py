@@ -101,6 +101,8 @@ def test_every_instance_could_be_missed(target: Target, prometheus: Prometheus) 
         assert component.redundant().ok, component.redundant().why
 
 
+@pytest.mark.lane("events")  # which has time to spare
+@pytest.mark.unaffected_by("events", "redis", "sentinel", "storage")
 def test_an_alert_that_both_prometheis_send_reaches_the_receiver_once(target: Target, prometheus: Prometheus) -> None:
     """An alert that both Prometheus servers send is delivered only once."""
     name, began = f"Conformance{secrets.token_hex(4)}", time.time()

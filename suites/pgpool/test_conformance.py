@@ -18,6 +18,8 @@ from chaosblink.platforms import Target, server_name_at
 NOTICED_WITHIN_S = 1.0
 """If PgPool mistakes an ended session for a dead server, it restarts its children immediately."""
 
+pytestmark = pytest.mark.unaffected_by("events", "redis", "sentinel", "storage")
+
 
 def primary_address(target: Target) -> str:
     """Return the address of the server that reports to be primary."""

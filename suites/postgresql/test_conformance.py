@@ -27,6 +27,8 @@ ROLES = {
 NAMED = "WHERE application_name LIKE 'postgresql-%'"
 """Excludes the backups' own standby."""
 
+pytestmark = pytest.mark.unaffected_by("events", "redis", "sentinel", "storage")
+
 
 def primary_of(target: Target) -> Instance:
     """Return the only server that reports to be primary."""

@@ -20,6 +20,8 @@ from chaosblink.waiting import until
 DISTURBED = 3
 """The set that a test stops briefly; identity's cache and the events are on set 1."""
 
+pytestmark = pytest.mark.unaffected_by("events", "storage")
+
 
 def sets(target: Target) -> list[int]:
     """Return the numbers of the sets; fail if there is none."""
@@ -174,7 +176,7 @@ def test_no_server_answers_without_the_right_password(target: Target) -> None:
                 client.get("anything")
 
 
-@pytest.mark.disturbs
+@pytest.mark.disturbs("redis", "sentinel")  # the set needs every Sentinel to come back
 @pytest.mark.only_on("local", "a kubelet restarts ended servers, so a whole set cannot be kept down")
 def test_a_set_without_replica_takes_writes_and_comes_back_from_disk(target: Target) -> None:
     """A Redis set accepts writes without its replica, and restores its data from disk after a restart.

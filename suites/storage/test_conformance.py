@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import os
 import secrets
@@ -18,8 +19,9 @@ from chaosblink.waiting import until
 REBUILT_S, EQUAL_S = 60.0, 30.0
 WHY = "a cluster has its own storage class"
 BLOCK = 1 << 20
+ZEROS = bytes(BLOCK)
 
-pytestmark = pytest.mark.only_on("local", WHY)
+pytestmark = [pytest.mark.only_on("local", WHY), pytest.mark.unaffected_by("events", "redis", "sentinel")]
 
 
 @pytest.fixture
@@ -44,6 +46,15 @@ def files(target: Target, fileservice: Fileservice) -> Iterator[httpx.Client]:
         yield client
 
 
+def read_block(file: int, offset: int) -> bytes:
+    """Return a block of a replica. Most blocks are holes of a sparse file, which hold zeros and need no reading."""
+    try:
+        is_hole = os.lseek(file, offset, os.SEEK_DATA) >= offset + BLOCK
+    except OSError as error:  # ENXIO: no data follows
+        is_hole = error.errno == errno.ENXIO and offset + BLOCK <= os.fstat(file).st_size
+    return ZEROS if is_hole else os.pread(file, BLOCK, offset)
+
+
 def until_equal(target: Target) -> None:
     """Wait until every block is the same on all replicas.
 
@@ -55,8 +66,8 @@ def until_equal(target: Target) -> None:
         offsets = list(range(0, max(path.stat().st_size for path in paths), BLOCK))
 
         def differs(offset: int) -> bool:
-            block = os.pread(first, BLOCK, offset)
-            return any(os.pread(other, BLOCK, offset) != block for other in others)
+            block = read_block(first, offset)
+            return any(read_block(other, offset) != block for other in others)
 
         def equal() -> bool:
             offsets[:] = filter(differs, offsets)
@@ -92,7 +103,7 @@ def test_the_volume_has_three_equal_replicas(target: Target, volume: Volume, fil
     assert not wrong(files, written)
 
 
-@pytest.mark.disturbs
+@pytest.mark.disturbs("storage")
 def test_a_lost_replica_is_rebuilt_while_files_are_written(target: Target, volume: Volume, files: httpx.Client) -> None:
     """A lost replica of the volume is rebuilt while files are being written."""
     replica = Replica(target).instances()[-1]

@@ -60,6 +60,8 @@ DENIED_TO_OPERATOR = [
     ("POST", "sys/storage/raft/remove-peer"),
 ]
 
+pytestmark = pytest.mark.unaffected_by("events", "redis", "sentinel", "storage")
+
 
 def leader_of(target: Target) -> Instance:
     """Return the only server that reports to lead."""

@@ -23,6 +23,8 @@ READY_S = 30.0
 WIDTH = 28
 """Offset from the type `avc1` of a visual sample entry to its width (ISO/IEC 14496-12, 12.1.3.2)."""
 
+pytestmark = pytest.mark.unaffected_by("redis", "sentinel")
+
 
 @pytest.fixture
 def videoapp(target: Target) -> Videoapp:

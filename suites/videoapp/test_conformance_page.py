@@ -14,6 +14,8 @@ from blinkchamber.components.videoapp import HOST, Videoapp
 from chaosblink.platforms import Target
 from suites.videoapp.browser import PROGRAM, Browser
 
+pytestmark = pytest.mark.unaffected_by("redis", "sentinel")
+
 
 @pytest.fixture
 def videoapp(target: Target) -> Videoapp:
@@ -21,6 +23,7 @@ def videoapp(target: Target) -> Videoapp:
     return Videoapp(target)
 
 
+@pytest.mark.lane("backup")  # which has time to spare
 @pytest.mark.skipif(not PROGRAM, reason="no chromium is installed here (scripts/install-packages.sh chromium)")
 def test_a_person_uploads_a_film_and_sees_it_play(target: Target, videoapp: Videoapp, tmp_path: Path) -> None:
     """A user can upload a video and play it in a real browser."""

@@ -81,7 +81,7 @@ from blinkchamber.runs.suites import run_pytest
 
 files = [Path(sys.argv[1])]
 run_pytest(files, ["-n0"])  # as the failover tests do, in the same process
-job.conformance_files, job.DEFAULT_WORKERS, after_faults.survey = lambda: files, 1, lambda *_: ([], {})
+job.conformance_files, job.workers_for_all_suites, after_faults.survey = lambda: files, lambda: 1, lambda *_: ([], {})
 target = SimpleNamespace(name="x", kind="local", state=Path(), secret_file=lambda name: Path("secrets", name))
 after_faults._run_suites(False, print, target, Path())
 """

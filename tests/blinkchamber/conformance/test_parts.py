@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import socket
 import ssl
 import threading
+from collections.abc import Callable
+from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 from typing import cast
@@ -18,6 +21,7 @@ from blinkchamber.conformance import locks, tls_versions
 from blinkchamber.conformance.metrics_page import samples, series_names, zero_samples
 from blinkchamber.conformance.verdict_list import VerdictCollector, pytest_command_for
 from blinkchamber.conformance.wire import wire
+from blinkchamber.local.state_folder import try_lock
 from chaosblink.judgement.verdicts import judge
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.recording.files import CONFORMANCE
@@ -47,19 +51,39 @@ def test_a_chaos_run_keeps_conformance_out(target: Target) -> None:
         pass
 
 
-def test_a_disturbing_test_has_the_platform_alone(target: Target, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("first", "second", "waits"),
+    [
+        ({"needs": ["redis"]}, {"needs": ["redis"]}, False),
+        ({"needs": ["redis"]}, {"needs": [], "disturbs": ["redis"]}, True),
+        ({"needs": ["redis"], "disturbs": ["redis"]}, {"needs": ["events", "redis"]}, True),
+        ({"needs": [], "disturbs": ["redis"]}, {"needs": [], "disturbs": ["redis"]}, True),
+        ({"needs": ["rest"], "disturbs": ["redis"]}, {"needs": ["rest"], "disturbs": ["events"]}, False),
+    ],
+)
+def test_a_test_waits_only_for_the_parts_that_it_needs_or_disturbs(
+    target: Target,
+    monkeypatch: pytest.MonkeyPatch,
+    first: dict[str, list[str]],
+    second: dict[str, list[str]],
+    waits: bool,
+) -> None:
     monkeypatch.setattr(locks, "TURN_WITHIN_S", 0.2)
-    with locks.hold_for_one_test(target, alone=False):
-        with locks.hold_for_one_test(target, alone=False):
-            pass
-        with pytest.raises(Timeout), locks.hold_for_one_test(target, alone=True):
-            pass
-    with (
-        locks.hold_for_one_test(target, alone=True),
-        pytest.raises(Timeout),
-        locks.hold_for_one_test(target, alone=False),
-    ):
+    outcome = pytest.raises(Timeout) if waits else nullcontext()
+    with locks.hold_for_one_test(target, **first), outcome, locks.hold_for_one_test(target, **second):
         pass
+
+
+def test_a_waiting_test_holds_no_part(target: Target, monkeypatch: pytest.MonkeyPatch) -> None:
+    def try_once(has_all: Callable[[], bool], *_: object, **__: object) -> None:
+        assert not has_all()
+        with (target.state / "conformance-events.lock").open() as file:
+            assert try_lock(file, fcntl.LOCK_EX)
+
+    with locks.hold_for_one_test(target, needs=[], disturbs=["redis"]):
+        monkeypatch.setattr(locks, "until", try_once)
+        with locks.hold_for_one_test(target, needs=["events", "redis"]):
+            pass
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1, ssl.TLSVersion.TLSv1_1, ssl.TLSVersion.TLSv1_2])

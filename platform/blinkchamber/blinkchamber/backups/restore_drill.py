@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import partial
 from typing import Any
 
 from blinkchamber.backups.restore import Backups
@@ -56,8 +58,11 @@ class MarkedStore:
         raise NotImplementedError
 
 
-def restore_drill(target: Target) -> Iterator[DrillResult]:
-    """Restore every store from its backup alone, one after the other; PlatformError when one cannot be restored."""
+def restore_drill(target: Target, side_by_side: bool = False) -> Iterator[DrillResult]:
+    """Restore every store from its backup alone; PlatformError when one cannot be restored.
+
+    Side by side, the drill ends sooner, but each restore takes longer than it would alone.
+    """
     backups = Backups(target)
     backups.wait_for_full_backup()
     stores: dict[str, MarkedStore] = {
@@ -65,28 +70,33 @@ def restore_drill(target: Target) -> Iterator[DrillResult]:
         "vault": VaultMarks(target),
         "redis": RedisMarks(target),
     }
-    for store, marked_store in stores.items():
-        before = _new_marks()
-        later = _new_marks()
-        marked_store.write(before)
-        if moment := marked_store.recovery_point():
-            # Point-in-time recovery: the backup contains the later marks too, and the restore must stop before them.
-            marked_store.write(later)
-            backups.make(store)
-        else:
-            # A snapshot: note the time, so that we restore this one even if the schedule makes a newer one meanwhile.
-            backups.make(store)
-            moment = datetime.now(UTC).isoformat()
-            marked_store.write(later)
-        with backups.restored(store, moment) as seconds:
-            restored = marked_store.read(backups)
-        yield DrillResult(
-            store,
-            seconds,
-            earlier_restored=len(before & restored),
-            earlier_missing=len(before - restored),
-            later_restored=len(later & restored),
-        )
+    with ThreadPoolExecutor(len(stores)) as pool:
+        each = pool.map if side_by_side else map
+        yield from each(partial(_drill, backups), stores, stores.values())
+
+
+def _drill(backups: Backups, store: str, marked_store: MarkedStore) -> DrillResult:
+    before = _new_marks()
+    later = _new_marks()
+    marked_store.write(before)
+    if moment := marked_store.recovery_point():
+        # Point-in-time recovery: the backup contains the later marks too, and the restore must stop before them.
+        marked_store.write(later)
+        backups.make(store)
+    else:
+        # A snapshot: note the time, so that we restore this one even if the schedule makes a newer one meanwhile.
+        backups.make(store)
+        moment = datetime.now(UTC).isoformat()
+        marked_store.write(later)
+    with backups.restored(store, moment) as seconds:
+        restored = marked_store.read(backups)
+    return DrillResult(
+        store,
+        seconds,
+        earlier_restored=len(before & restored),
+        earlier_missing=len(before - restored),
+        later_restored=len(later & restored),
+    )
 
 
 def _new_marks() -> set[str]:

@@ -25,7 +25,7 @@ from chaosblink.platforms import PlatformError
     type=click.Path(exists=True, file_okay=False, writable=True, path_type=Path),
     help="Add the verdicts to this run's report; earlier failures there stay [default: a new folder].",
 )
-@click.option("-n", "--workers", default=None, type=click.IntRange(0), help="Parallel tests [default: 3].")
+@click.option("-n", "--workers", default=None, type=click.IntRange(0), help="Parallel tests [default: 3 or 6].")
 @click.option("--confirm", is_flag=True, help="Rerun failed tests once; fail only if they fail again.")
 @click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
 @values_options

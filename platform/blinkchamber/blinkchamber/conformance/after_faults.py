@@ -44,5 +44,5 @@ def _run_suites(confirm: bool, progress: job.Progress, target: Target, run: Path
             suite_results.fail_for_absence(run, "conformance", f"the platform did not recover from the faults ({why})")
             return
         retries = job.RERUN_OPTIONS if confirm else ()
-        options = [f"-n{job.DEFAULT_WORKERS}", "--disable-warnings", *retries]
+        options = [f"-n{job.workers_for_all_suites()}", "--disable-warnings", *retries]
         job.run_and_store_verdicts(target, run, job.conformance_files(), options)

@@ -14,7 +14,8 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.conformance import kubectl
+from blinkchamber.chart.machine_resources import this_machine
+from blinkchamber.conformance import kubectl, worker_gc
 from blinkchamber.conformance.locks import hold_shared
 from blinkchamber.conformance.printing import print_verdicts
 from blinkchamber.conformance.secret_search import mounted_secret_forms, secret_forms
@@ -35,11 +36,17 @@ from chaosblink.system.locations import IN_CHECKOUT
 
 Progress = Callable[[str], None]
 DEFAULT_WORKERS = 3
-"""On two cores, a fourth worker makes the suites no quicker."""
+"""The workers for single suites, for a small machine, and for a pod, which has one core."""
+WORKERS_FOR_LANES = 6
+"""The workers for all suites on a local platform: one for each lane (suites/plugin.py), and one for the short tests."""
+GIB_FOR_LANES = 2.0
+"""The free memory that these workers need, with the servers and the browser that their tests start."""
 RERUN_OPTIONS = ("--reruns=1", "--reruns-delay=10")
 """Options of pytest-rerunfailures: retry a failed test once after 10 s, long enough for a failover."""
+UNUSED_PLUGINS = ("cloudcoil", "fakefs", "hypothesispytest", "locust")
+"""Plug-ins of pytest that come with our dependencies, and that each worker would import in vain."""
 TEST_FILE_PATTERNS = ("findings/test_*.py", "*/test_conformance*.py")
-"""The test files. suites/findings comes first: its tests take longest, and would otherwise run alone at the end."""
+"""The files with conformance tests."""
 
 
 def run_conformance(
@@ -58,9 +65,10 @@ def run_conformance(
     verdicts; the default is a new folder. With `confirm`, failed tests are retried once, and the verdict says so.
     """
     files = conformance_files(names)
+    cluster = cluster_life.selected_cluster(name)
     if workers is None:
-        workers = DEFAULT_WORKERS
-    if cluster := cluster_life.selected_cluster(name):
+        workers = DEFAULT_WORKERS if cluster or names else workers_for_all_suites()
+    if cluster:
         # Run the same command in a pod, which returns its exit code and the folders with its results.
         command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
         if confirm:
@@ -83,6 +91,12 @@ def run_conformance(
         return _run_and_report(
             target, "conformance", files, [f"-n{workers}", *(RERUN_OPTIONS if confirm else ())], into=into
         )
+
+
+def workers_for_all_suites() -> int:
+    """Return how many workers run all suites on this machine."""
+    machine = this_machine()
+    return WORKERS_FOR_LANES if machine.cores >= 2 and machine.free_gib >= GIB_FOR_LANES else DEFAULT_WORKERS
 
 
 SUITE_BY_SOAK_SUBJECT = {"events": "eventrelay", "mails": "mail", "films": "videoapp"}
@@ -122,7 +136,7 @@ def run_procedures(name: str, only: str) -> int:
 
 
 def conformance_files(names: tuple[str, ...] = ()) -> list[Path]:
-    """Return the files with conformance tests, the slowest first; PlatformError for a folder without any."""
+    """Return the files with conformance tests; PlatformError for a folder without any."""
     files = [path for pattern in TEST_FILE_PATTERNS for path in sorted(SUITES.glob(pattern))]
     known = sorted({path.parent.name for path in files})
     if unknown := [name for name in names if name not in known]:
@@ -179,6 +193,8 @@ def run_and_store_verdicts(
         "--dist=loadgroup",
         "--no-loadscope-reorder",
         "--max-worker-restart=0",
+        f"-p{worker_gc.__name__}",
+        *(f"-pno:{plugin}" for plugin in UNUSED_PLUGINS),
     ]
     exit_code = run_pytest(
         files, [*shared_options, "-q", "--tb=no", "-rN", "--no-header", *pytest_options], [collector]

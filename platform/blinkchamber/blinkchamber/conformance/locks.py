@@ -1,13 +1,14 @@
 """Controls who may use a platform at the same time, with lock files in its state folder.
 
-A chaos run needs the platform alone, and conformance runs may share it. Among their tests, some must run alone.
+A chaos run needs the platform alone, and conformance runs may share it. Some of their tests disturb a part
+of the platform, and must not run beside the tests that need it.
 """
 
 from __future__ import annotations
 
 import fcntl
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Collection, Iterator
+from contextlib import ExitStack, contextmanager
 
 from blinkchamber.local.state_folder import try_lock
 from chaosblink.platforms import PlatformError, Target
@@ -28,9 +29,21 @@ def hold_shared(target: Target) -> Iterator[None]:
 
 
 @contextmanager
-def hold_for_one_test(target: Target, alone: bool) -> Iterator[None]:
-    """Wait until a test may run: alone, or with other tests that need not be alone. Timeout after `TURN_WITHIN_S`."""
-    mode = fcntl.LOCK_EX if alone else fcntl.LOCK_SH
-    with (target.state / "conformance.lock").open("a") as file:
-        until(lambda: try_lock(file, mode), TURN_WITHIN_S, "the test's turn on the platform", every=0.05)
+def hold_for_one_test(target: Target, needs: Collection[str], disturbs: Collection[str] = ()) -> Iterator[None]:
+    """Wait until no other test disturbs a part that this one `needs`, or needs one that it `disturbs`.
+
+    Timeout after `TURN_WITHIN_S`.
+    """
+    modes = dict.fromkeys(needs, fcntl.LOCK_SH) | dict.fromkeys(disturbs, fcntl.LOCK_EX)
+    with ExitStack() as opened:
+        files = {part: opened.enter_context((target.state / f"conformance-{part}.lock").open("a")) for part in modes}
+
+        def has_all() -> bool:
+            if all(try_lock(files[part], modes[part]) for part in sorted(modes)):
+                return True
+            for file in files.values():  # or two tests could wait for each other
+                fcntl.flock(file, fcntl.LOCK_UN)
+            return False
+
+        until(has_all, TURN_WITHIN_S, "the test's turn on the platform", every=0.05)
         yield
