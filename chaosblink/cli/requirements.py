@@ -36,12 +36,15 @@ class Requirements:
     files: tuple[str, ...]
     """The files with the chart's values."""
     images: tuple[str, ...]
+    sets: tuple[str, ...] = ()
+    texts: tuple[str, ...] = ()
+    """The chart's further values, from `--set` and `--set-string`."""
 
     def __post_init__(self) -> None:
         if not all(each.strip() for each in (self.subject, self.chart, *self.expect) if each is not None):
             raise PlatformError("--subject, --chart or --expect is empty: give it a value, or leave it out")
-        if self.files and not self.chart:
-            raise PlatformError("-f gives the values of a chart: name that with --chart")
+        if (self.files or self.sets or self.texts) and not self.chart:
+            raise PlatformError("-f or --set gives the values of a chart: name that with --chart")
         if bad := [each for each in self.images if not _IMAGE.fullmatch(each)]:
             raise PlatformError(f"--image {bad[0]!a} has no digest: write NAME@sha256:..., or only sha256:...")
 
@@ -56,7 +59,7 @@ class Requirements:
         if self.load:
             yield from _too_little_load(scope, self.expect, self.load)
         if self.chart:
-            yield from _other_chart(scope, self.chart, self.files)
+            yield from _other_chart(scope, self.chart, self)
         yield from (f"OTHER IMAGES: {image} did not run" for image in self.images if not _image_ran(scope, image))
 
 
@@ -81,15 +84,16 @@ def _too_little_load(scope: SignedScope, expected: tuple[str, ...], least: int) 
             yield f"TOO LITTLE LOAD: the recording of {name} does not show that its load was sent"
 
 
-def _other_chart(scope: SignedScope, source: str, files: tuple[str, ...]) -> Iterable[str]:
+def _other_chart(scope: SignedScope, source: str, required: Requirements) -> Iterable[str]:
     """Return a line for each difference between the chart at hand and the one that was tested."""
     from chaosblink.conformance.charts import identity
     from chaosblink.conformance.charts.renderer import Chart
 
     if not scope.chart:
         return ["OTHER CHART: the signature names none, because its run installed no chart"]
-    chart = Chart(source, files, release=scope.chart.get("release", ""), namespace=scope.chart.get("namespace", ""))
-    return identity.differences(identity.identify(chart, scope.chart), scope.chart, scope.images)
+    names = {key: scope.chart.get(key, "") for key in ("release", "namespace")}
+    chart = Chart(source, required.files, required.sets, required.texts, **names)
+    return identity.differences(identity.identify(chart, scope.chart), scope.chart, scope.images, scope.value_marks)
 
 
 def _image_ran(scope: SignedScope, image: str) -> bool:

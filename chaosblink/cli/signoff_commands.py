@@ -171,8 +171,10 @@ def sign(
     metavar="N",
     help="Require at least N requests a second in each expected experiment, or else in all.",
 )
-@click.option("--chart", metavar="CHART", help="Require that the run tested this Helm chart, with the values of -f.")
+@click.option("--chart", metavar="CHART", help="Require that the run tested this Helm chart, with these values.")
 @click.option("-f", "--values", "files", multiple=True, metavar="FILE", help="The chart's values (repeatable).")
+@click.option("--set", "sets", multiple=True, metavar="KEY=VALUE", help="One of its values, as in Helm (repeatable).")
+@click.option("--set-string", "texts", multiple=True, metavar="KEY=VALUE", help="The same for a text (repeatable).")
 @click.option(
     "--image", "images", multiple=True, metavar="NAME@DIGEST", help="Require that this image ran (repeatable)."
 )

@@ -14,7 +14,7 @@ from typing import Any
 
 from chaosblink.recording.files import ROUND, read_object
 from chaosblink.recording.recorded_run import Run, read_run
-from chaosblink.recording.run_facts import CHART, IMAGES
+from chaosblink.recording.run_facts import CHART, IMAGES, VALUE_MARKS
 from chaosblink.recording.snapshot import lowest_rate_in_words
 from chaosblink.recording.verdicts import CONFORMANCE_LABEL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Verdict
 from chaosblink.report.conditions import tested_phrase
@@ -71,6 +71,7 @@ def with_recorded_facts(scope: SignedScope, folder: Path) -> SignedScope:
         tested=list(filter(None, [tested_phrase(run.facts)])),
         chart=dict(flatten_json(run.facts.get(CHART))),
         images=_image_digests(run),
+        value_marks=run.facts.get(VALUE_MARKS, {}),
     )
 
 

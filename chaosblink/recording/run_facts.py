@@ -17,6 +17,7 @@ from chaosblink.system.redaction import redacted_values
 SHARDS: Final = "shards"
 CHART: Final = "chart"
 IMAGES: Final = "images"
+VALUE_MARKS: Final = "value_marks"
 WORDS: Final = "words"
 ASKED_FOR: Final = "asked_for"
 """The key of `options` with the experiments that the user named, and without which the run cannot pass."""
@@ -50,7 +51,8 @@ class RunFacts(TypedDict, total=False):
     stand_ins: dict[str, str]  # the products that were replaced, and by what
     words: dict[str, Any]  # the report's wording for the `platform`, `load`, `stand_ins` and what was `tested`
     warnings: list[str]
-    chart: dict[str, str]  # the user's chart that the run installed
+    chart: dict[str, str]  # the user's chart that the run installed, and the one from which it upgraded
+    value_marks: dict[str, str]  # by key of that chart's values: a few digits that show whether it differs
     images: dict[str, list[str]]  # the digests of each image that ran
 
     # Only in a combined run

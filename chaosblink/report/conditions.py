@@ -15,7 +15,7 @@ from chaosblink.judgement import run_promises
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.recording.files import LEFT_BEHIND
 from chaosblink.recording.recorded_run import Run
-from chaosblink.recording.run_facts import WORDS, RunFacts
+from chaosblink.recording.run_facts import VALUE_MARKS, WORDS, RunFacts
 from chaosblink.recording.snapshot import NO_VERSION
 from chaosblink.report.json_text import NOT_RECORDED, NamedTexts, flatten_json, json_as_text
 from chaosblink.report.wording import component_class, component_of_store
@@ -119,7 +119,7 @@ def login_method(run: Run) -> str:
 
 def condition_tables(run: Run) -> dict[str, NamedTexts]:
     """Return everything that run.json holds about the conditions, by the title of its table."""
-    shown_elsewhere = (*_TABLE_TITLES, *_OPTIONAL_TABLE_TITLES, "stand_ins", "warnings", WORDS)
+    shown_elsewhere = (*_TABLE_TITLES, *_OPTIONAL_TABLE_TITLES, "stand_ins", "warnings", WORDS, VALUE_MARKS)
     general = flatten_json({name: value for name, value in run.facts.items() if name not in shown_elsewhere})
     if way := login_method(run):
         general.append(("logins through", way))

@@ -56,6 +56,8 @@ class SignedScope:
     """The name, version and digests of the user's chart, if the run installed one."""
     images: dict[str, list[str]] = field(default_factory=dict)
     """The digests of each of its images that ran."""
+    value_marks: dict[str, str] = field(default_factory=dict)
+    """A few digits for each key of its values, by which `verify` names the one that differs."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -176,3 +176,46 @@ def test_a_run_without_a_chart_matches_none(run, at_hand):
     call(0, "sign", plain, "--key", run.parent / "key")
     assert "the signature names none" in call(1, "verify", plain, "--chart", "shop")
     assert "--chart" in call(2, "verify", plain, "-f", "values.yaml")
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        (["--set", "size=3", "--set-string", "password=s3cret-of-the-shop"], "VERIFIED"),
+        (["-f", "values.yaml", "--set", "size=4"], "OTHER VALUES: changed: size;"),
+        (["-f", "values.yaml", "--set", "cache.size=4"], "OTHER VALUES: not tested: cache.size;"),
+        (["--set", "size=3"], "OTHER VALUES: tested, but not given: password;"),
+        (["-f", "values.yaml", "--set", "password=0ther-s3cret"], "one of these, which may be secrets: password;"),
+    ],
+)
+@pytest.mark.usefixtures("at_hand")
+def test_verify_takes_set_and_names_the_value_that_differs(run, words, said):
+    output = call(int(said != "VERIFIED"), "verify", run, "--any-signer", "--chart", "shop", *words)
+    assert said in output
+    assert "s3cret" not in output
+
+
+def test_a_value_that_may_be_a_secret_gets_no_mark(at_hand):
+    secret = "{kind: Secret, apiVersion: v1, metadata: {name: a}, data: {a: {{ b64enc .Values.plain }} }}"
+    values = """
+        plain: in-a-secret
+        pin: {password: 1234}
+        url: postgres://app:word@db/app
+        env: [{name: DB_PASSWORD, value: word}]
+        hosts: [one, two]
+        auth: {usePassword: true}
+    """
+    write(at_hand, {"shop/templates/secret.yaml": secret, "own.yaml": values})
+    marks = identity.identify(renderer.Chart("shop", ("own.yaml",))).value_marks
+    assert {key for key, mark in marks.items() if mark} == {"hosts", "auth.usePassword"}
+    assert len(marks) == 6
+
+
+@pytest.mark.parametrize(("files", "said"), [(("values.yaml",), "they differ from those"), ((), "not tested: size")])
+@pytest.mark.usefixtures("at_hand")
+def test_keys_are_named_only_if_the_signature_knows_them(files, said):
+    """A signature without marks is from an earlier release, or from a run without values."""
+    tested = identity.identify(renderer.Chart("shop", files))
+    other = identity.identify(renderer.Chart("shop", settings=("size=4",)))
+    [line] = identity.differences(other, vars(tested), tested.images, {})
+    assert said in line

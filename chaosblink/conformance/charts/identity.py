@@ -17,14 +17,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from chaosblink.conformance.charts import documents, objects
+from chaosblink.conformance.charts import documents, objects, value_marks
 from chaosblink.conformance.charts.chart_files import ChartFiles
 from chaosblink.conformance.charts.objects import mappings_at, text_at
 from chaosblink.conformance.charts.release import Release
 from chaosblink.conformance.charts.renderer import Chart, Renderer, RenderError
 from chaosblink.instances import PlatformError
 from chaosblink.recording.files import RUN
-from chaosblink.recording.run_facts import CHART, IMAGES, WORDS
+from chaosblink.recording.run_facts import CHART, IMAGES, VALUE_MARKS, WORDS
 from chaosblink.system import text_files
 from chaosblink.system.digests import slow_digest
 
@@ -49,6 +49,16 @@ class ChartIdentity:
     namespace: str
     images: tuple[str, ...]
     """The images of its servers, as the manifests name them."""
+    value_marks: dict[str, str]
+    """A few digits for each key of the user's values, which show where two sets of values differ."""
+
+
+class EarlierChart(NamedTuple):
+    """The version from which a run has upgraded."""
+
+    reference: str
+    """What the user gave as `--upgrade-from`."""
+    identity: ChartIdentity
 
 
 class RanImage(NamedTuple):
@@ -88,7 +98,8 @@ def identify(chart: Chart, signed: Mapping[str, str] | None = None) -> ChartIden
     signed = signed or {}
     files = _digest(_files_of(archive), f"{name} {version}", like=signed.get("files", ""))
     of_values = _digest(values, signed.get("files", files), like=signed.get("values", ""))
-    return ChartIdentity(name, version, files, of_values, chart.release, chart.namespace, tuple(images))
+    marks = value_marks.marks_of(values, release)
+    return ChartIdentity(name, version, files, of_values, chart.release, chart.namespace, tuple(images), marks)
 
 
 def images_of(pods: Iterable[Mapping[str, Any]]) -> list[RanImage]:
@@ -103,20 +114,32 @@ def images_of(pods: Iterable[Mapping[str, Any]]) -> list[RanImage]:
     return sorted(images)
 
 
-def record(run_folder: Path, identity: ChartIdentity, images: Iterable[RanImage]) -> None:
+def record(
+    run_folder: Path, identity: ChartIdentity, images: Iterable[RanImage], earlier: EarlierChart | None = None
+) -> None:
     """Write the chart and its images into run.json. The report shows them once it is published again."""
     facts = text_files.read_json(run_folder / RUN)
-    facts[CHART] = {key: value for key, value in vars(identity).items() if key != "images"}
+    facts[CHART] = {**_names_and_digests(identity), "release": identity.release, "namespace": identity.namespace}
+    if earlier:
+        of_earlier = {"reference": earlier.reference, **_names_and_digests(earlier.identity)}
+        facts[CHART] |= {f"earlier_{key}": value for key, value in of_earlier.items()}
+    facts[VALUE_MARKS] = identity.value_marks
     facts[IMAGES] = {}
     for image in sorted(set(images)):
         facts[IMAGES].setdefault(image.name, []).append(image.digest)
     servers = " ".join([text_at(facts, "versions", "identity"), *facts[IMAGES]])
-    facts[WORDS] = {**facts.get(WORDS, {}), "tested": _tested(identity, servers)}
+    facts[WORDS] = {**facts.get(WORDS, {}), "tested": _tested(identity, earlier, servers)}
     text_files.write_text(run_folder / RUN, json.dumps(facts, indent=1) + "\n")
 
 
-def differences(at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterable[str]) -> Iterator[str]:
-    """Yield a line for each way in which a signature's chart and images are not those at hand."""
+def _names_and_digests(identity: ChartIdentity) -> dict[str, str]:
+    return {"name": identity.name, "version": identity.version, "files": identity.files, "values": identity.values}
+
+
+def differences(
+    at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterable[str], marks: Mapping[str, str]
+) -> Iterator[str]:
+    """Yield a line for each way in which a signature's chart, images and value marks are not those at hand."""
     signed = f"{chart.get('name')} {chart.get('version')}"
     wanted = f"{at_hand.name} {at_hand.version}"
     if signed != wanted:
@@ -124,14 +147,21 @@ def differences(at_hand: ChartIdentity, chart: Mapping[str, str], images: Iterab
     elif chart.get("files") != at_hand.files:
         yield f"OTHER CHART: the files of {wanted} or of a sub-chart differ from those that were tested"
     if chart.get("values") != at_hand.values:
-        yield "OTHER VALUES: they differ from those that were tested; give every file with -f, in the same order"
+        # Signatures of 0.7.0 have no marks, and neither has that of a run without values.
+        knows_keys = marks or chart.get("values") == _digest([], chart.get("files", ""), like=at_hand.values)
+        which = value_marks.describe_differences(marks, at_hand.value_marks) if knows_keys else ""
+        yield f"OTHER VALUES: {which or 'they differ from those that were tested'}; give the run's -f and --set"
     if absent := sorted({*at_hand.images} - {*images}):
         yield f"OTHER IMAGES: the chart has {', '.join(absent)}, which did not run"
 
 
-def _tested(identity: ChartIdentity, servers: str) -> str:
+def _tested(identity: ChartIdentity, earlier: EarlierChart | None, servers: str) -> str:
     """Return the report's sentence about the chart. It says so if our own imitation replaced the identity server."""
     chart = f"Chart: {identity.name} {identity.version}, with the values {identity.values[:_SHOWN]}."
+    if earlier:
+        before = earlier.identity
+        chart += f" Upgrade from {before.name} {before.version} ({earlier.reference}), "
+        chart += f"with the values {before.values[:_SHOWN]}."
     return f"{chart} Its identity server is a stand-in." if "stand-in" in servers else chart
 
 
