@@ -51,11 +51,13 @@ test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on 
 	$(INSTALL) busybox-static etcd-server keepalived mmdebstrap patroni python3-etcd qemu-system-x86
 	$(TOX) run -q -e tests-hosts
 
-kind: packages-kind-only $(TOX) ## `make chaos` on a new kind cluster; CHART=FOLDER VALUES="a.yaml b.yaml" tests your own chart
+kind: packages-kind-only $(TOX) ## `make chaos` on a new kind cluster; CHART=FOLDER VALUES="a.yaml b.yaml" tests your own chart, FROM=v1.4.0 its upgrade
 ifneq ($(CHART),)
-	$(TOX) run -qq -e chart -- --chart "$$CHART" $(VALUES:%=-f %) $(ROUNDS:%=--rounds %) $(OPTIONS)
+	$(TOX) run -qq -e chart -- --chart "$$CHART" $(VALUES:%=-f %) $(if $(FROM),--upgrade-from "$$FROM") $(ROUNDS:%=--rounds %) $(OPTIONS)
 else ifeq ($(origin VALUES),command line)
 	$(error VALUES belong to your own chart: name it with CHART=FOLDER)
+else ifeq ($(origin FROM),command line)
+	$(error FROM is the earlier version of your own chart: name that with CHART=FOLDER)
 else
 	$(VENV)/bin/python -E scripts/split_kind_options.py $(TOX) run -qq -e kind -- --rounds $(or $(ROUNDS),2) $(WITH_ZITADEL) $(OPTIONS)
 endif

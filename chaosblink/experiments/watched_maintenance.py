@@ -87,8 +87,9 @@ def _content(platform_settings: FileSettings) -> dict[str, Any]:
     }
     provider = {"type": "python", "module": "chaosblink.maintenance.steps", "func": "watch", "arguments": arguments}
     own = {"event": "the maintenance", "rounds": 1, "round_takes_s": LONGEST_S}
+    configuration = platform_settings.settings(SERVERS_KEY, NAME).configuration
     return {
-        "title": "Your maintenance",
+        "title": str(configuration.get("title", "Your maintenance")),
         "description": "The clients go on while your own procedure runs. BlinkChaos injects no fault.",
         "tags": [SERVERS_KEY, "every-pod-replaced"],  # by that tag, each outage of a path is judged by itself
         "extensions": [{"name": "chaosblink", **own}],

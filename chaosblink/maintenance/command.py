@@ -1,7 +1,6 @@
-"""Runs the command of `chaosblink watch` in a thread once the round is ready, and tells the round of its start and end.
+"""Runs the command of `chaosblink watch` once the round is ready, and leaves Ctrl-C to it.
 
-The round, which measures our clients meanwhile, listens in another process through a folder (`mailbox`). `words` are
-the command's program and arguments.
+The round measures our clients meanwhile, in another process. `words` are the command's program and arguments.
 """
 
 from __future__ import annotations
@@ -12,18 +11,15 @@ import shlex
 import shutil
 import signal
 import threading
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from math import inf
 from pathlib import Path
 from types import FrameType
 
 from chaosblink.instances import PlatformError
-from chaosblink.maintenance import mailbox
+from chaosblink.maintenance.beside_run import Ending, MaintenanceBesideRun
 from chaosblink.maintenance.tapped_process import run_and_transcribe
 from chaosblink.system import environment
-from chaosblink.waiting import until
 
 
 def check_can_start(words: Sequence[str]) -> None:
@@ -47,23 +43,13 @@ def without_secret_arguments(words: Sequence[str]) -> list[str]:
     return [word.encode(errors="replace").decode() for word in kept]  # a file's name may not be valid UTF-8
 
 
-class MaintenanceCommand:
+class MaintenanceCommand(MaintenanceBesideRun):
     """The user's command beside a run. Make the run inside a `when_ready` block, and read `succeeded` after it."""
 
     def __init__(self, words: Sequence[str], folder: Path) -> None:
+        super().__init__(shlex.join(without_secret_arguments(words)), folder)
         self._words = words
-        self._folder = folder
-        self._run_is_over = threading.Event()
-        self._done = threading.Event()
-        """Set when the command has ended, or will never start."""
         self._started = threading.Event()
-        self.failure: str | None = None
-        """How it failed; None until it has ended, and empty if it succeeded."""
-
-    @property
-    def succeeded(self) -> bool:
-        """Whether it has run and ended well."""
-        return self.failure == ""
 
     @contextmanager
     def when_ready(self, say: Callable[[str], None]) -> Iterator[None]:
@@ -76,14 +62,14 @@ class MaintenanceCommand:
 
         if callable(previous_handler):
             signal.signal(signal.SIGINT, interrupt)
-        threading.Thread(target=self._run_once, daemon=True).start()
         try:
-            yield
+            with self.waiting_for_round():
+                try:
+                    yield
+                finally:
+                    if self._is_running:
+                        say("the watch has ended, but your command goes on; waiting for it")
         finally:
-            self._run_is_over.set()
-            if self._is_running:
-                say("the watch has ended, but your command goes on; waiting for it")
-            self._done.wait()
             signal.signal(signal.SIGINT, previous_handler)
             if not self._started.is_set():
                 say("your command was not run")
@@ -92,16 +78,5 @@ class MaintenanceCommand:
     def _is_running(self) -> bool:
         return self._started.is_set() and not self._done.is_set()
 
-    def _run_once(self) -> None:
-        try:
-            ready = self._folder / mailbox.READY
-            until(lambda: self._run_is_over.is_set() or ready.exists(), inf, "the round is ready", every=0.05)
-            if not self._run_is_over.is_set():
-                mailbox.send(
-                    self._folder, begins=shlex.join(without_secret_arguments(self._words)), wall=time.time_ns()
-                )
-                ending = run_and_transcribe(self._words, self._folder, on_start=self._started.set)
-                self.failure = ending.failure
-                mailbox.send(self._folder, ends=self.failure, at=ending.at_ns)
-        finally:
-            self._done.set()
+    def _carry_out(self) -> Ending:
+        return run_and_transcribe(self._words, self._folder, on_start=self._started.set)

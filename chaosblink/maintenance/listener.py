@@ -23,6 +23,8 @@ BEGINS_WITHIN_S = 300
 """Seconds for the first message to arrive. The maintenance may begin by restarting a cluster's API."""
 MAX_LINE_CHARS = 300
 """Characters of a line that the timeline keeps."""
+MAX_REASON_CHARS = 1000
+"""Characters of the maintenance's name, and of why it failed. Helm's errors have their reason at the end."""
 
 
 class MailboxListener:
@@ -90,5 +92,5 @@ class MailboxListener:
             if key == "line":
                 add_event("mark", {"text": OUTPUT_PREFIX + text[:MAX_LINE_CHARS]}, at)
             else:
-                add_event(MAINTENANCE, {key: text[:MAX_LINE_CHARS]}, at)
+                add_event(MAINTENANCE, {key: text[:MAX_REASON_CHARS]}, at)
             self._ended |= key == "ends"

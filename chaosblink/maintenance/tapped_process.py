@@ -22,6 +22,7 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from chaosblink.maintenance.beside_run import Ending
 from chaosblink.maintenance.output import LineFilter, Transcript
 from chaosblink.maintenance.pseudo_terminal import PseudoTerminal
 from chaosblink.system import environment
@@ -32,14 +33,6 @@ LAST_OUTPUT_S = 1.0
 _TEE = "trap '' PIPE; exec tee /dev/fd/$1"
 """Copies its input to its output and to a descriptor, and goes on if that descriptor is closed."""
 _STDOUT, _STDERR = 1, 2
-
-
-class Ending(NamedTuple):
-    """How and when the command ended."""
-
-    failure: str
-    """Words such as `ended with exit code 3`; empty if it succeeded."""
-    at_ns: int
 
 
 class _Tap(NamedTuple):

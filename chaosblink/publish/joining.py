@@ -1,4 +1,4 @@
-"""Joins the runs of a pytest session into one run with one report.
+"""Joins the runs of a pytest session, or an upgrade and the faults after it, into one run with one report.
 
 Each use of the fixture `chaos` makes a run of its own: a folder with `EXPERIMENT/round-01` and so on, one for each
 repetition. `combining` merges runs of different experiments, which it calls shards. The runs of a session may repeat an
@@ -11,19 +11,21 @@ from __future__ import annotations
 import hashlib
 import json
 import shutil
+import tempfile
 from collections import Counter
 from dataclasses import replace
 from itertools import combinations
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
+from chaosblink.judgement import run_promises
 from chaosblink.publish import combining
 from chaosblink.publish.shards import Shard, check_alike, read_shards, what_was_tested
 from chaosblink.recording import inventory, plan_facts, round_facts, run_facts
 from chaosblink.recording.plan_facts import PlanEntry
 from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.round_facts import RoundFacts
-from chaosblink.recording.run_facts import SHARDS
+from chaosblink.recording.run_facts import SHARDS, RunFacts
 from chaosblink.signoff.signature import check_unsigned
 
 _SERVER_LIST_KEYS = ("containers", "machines", "processes")
@@ -34,6 +36,8 @@ _ADDRESS_KEYS = (
     *("after_start", "failover", "hand_over", "log", "pid_file", "ready", "start", "stop", "unit"),
 )
 """The keys of a platform file with addresses, names and paths, which change when a fixture starts new servers."""
+_PLATFORM_KEYS = ("values", "settings", "versions")
+"""The keys of run.json that describe the platform, and that an upgrade may change."""
 
 
 class _Series(NamedTuple):
@@ -87,6 +91,34 @@ def join_runs(runs: list[Path], folder: Path) -> None:
         raise
     for run in runs:
         shutil.rmtree(run)
+
+
+def put_first(first: Path, run: Path) -> None:
+    """Move the experiments of `first` into a `run` that followed it on the same platform, which it may have changed.
+
+    This is for an upgrade and the faults after it. The result has the settings and versions of `run`.
+    """
+    _share_promises(first, run)
+    shards = [_read_alone(first), _read_alone(run)]
+    with tempfile.TemporaryDirectory(dir=run.parent) as temporary:
+        (joined := Path(temporary, "joined")).mkdir()
+        combining.write_combined(shards, absent=[], folder=joined)
+        of_platform = {key: value for key, value in shards[1].run.facts.items() if key in _PLATFORM_KEYS}
+        run_facts.update(joined, cast(RunFacts, of_platform))
+        run.rename(Path(temporary, "replaced"))
+        joined.rename(run)
+    shutil.rmtree(first)
+
+
+def _share_promises(first: Path, run: Path) -> None:
+    """Word the promises of `first` as `run` does. One that has the same id but other terms gets an id of its own."""
+    of_run = {promise.id: promise for promise in run_promises.promises_in_force(run)}
+    shared = []
+    for promise in run_promises.promises_in_force(first):
+        namesake = replace(of_run.get(promise.id, promise), experiments=promise.experiments)
+        has_same_terms = replace(namesake, sentence=promise.sentence) == promise
+        shared.append(namesake if has_same_terms else replace(promise, id=f"{promise.id}-in-{promise.experiments[0]}"))
+    run_promises.store_promises(first, shared)
 
 
 def _read_alone(run: Path) -> Shard:

@@ -58,7 +58,8 @@ def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
 
     machine_slowness = measure_slowness(target)
     # The cores that the platform says it needs under Locust's usual load. With 0, Locust gets no arrival rate.
-    platform_cores = extras.for_target(target).cores_under_load()
+    stated_cores = (target.settings.get(rates.RATES_KEY) or {}).get("cores")
+    platform_cores = float(stated_cores or extras.for_target(target).cores_under_load())
     node_cores = psutil.cpu_count() or 1
     real_cores = node_cores if names.in_pod() else allowed_cores()  # our pod's CPU limit does not bind the servers
     cores = real_cores / machine_slowness

@@ -184,6 +184,12 @@ def write_and_print_report(folder: Path, earlier: EarlierRuns | None = None) -> 
         write_verdict_file(decide(folder).word, page)
 
 
+def forget_result_folder() -> None:
+    """Let `--result` describe the next folder whose report is written, and not the first."""
+    if context := click.get_current_context(silent=True):
+        context.meta.pop(RESULT_FOLDER_KEY, None)
+
+
 def write_verdict_file(word: str, page: Path) -> None:
     """Write one line for a caller that has more to do, and wants to end with the verdict."""
     if file := os.environ.get(_VERDICT_FILE):

@@ -147,3 +147,10 @@ def test_rates_that_a_baseline_does_not_state_clearly_are_chosen_anew(machine):
     own = default_load.choose_rates(Unreachable())
     unclear = {"login": "every 0 ms", "pace": "2 or 4", "Locust users": "many"}
     assert rate_choice.rates_like_baseline(unclear, own) == replace(own, from_baseline=True)
+
+
+def test_a_platform_file_that_states_its_cores_gets_arriving_people(machine):
+    machine(2, in_pod=True)
+    platform = Unreachable(NO_ARRIVALS)
+    platform.settings = {"rates": {"cores": STAND_IN}}
+    assert default_load.choose_rates(platform).arrival_rate == 22

@@ -124,6 +124,14 @@ def opened(
         yield reading, renderer, release
 
 
+def predict_upgrade(
+    baseline: Baseline, today: Renderer, release: ChartRelease, off: Mapping[str, str]
+) -> list[ChartResult]:
+    """Apply the rules about upgrades to a chart that is `opened`."""
+    locate = FixLocator(release, today).places
+    return list(filter(None, apply_upgrade_rules(_rules_for(WILL_IT_UPGRADE), baseline, today, off, locate)))
+
+
 @contextmanager
 def _private_renderer(chart: Chart) -> Iterator[tuple[ChartReading, Renderer]]:
     """Yield a reading that has no results yet, and a renderer whose copies are deleted after the block."""

@@ -155,6 +155,7 @@ RATE_KEYS: dict[str, Schema] = {
         "description": "a whole number from 1 to 99",
     },
     "pace": {"enum": [1, 2, 4, "1", "2", "4"], "description": "1 (the usual intervals), 2 or 4 (times as long)"},
+    "cores": _PER_SECOND | {"description": "0.1 to 99 cores, as in 0.8"},
 }
 RATE_KEYS["workers"] = RATE_KEYS["users"]
 NON_SERVER_SCHEMAS: dict[str, Schema] = {

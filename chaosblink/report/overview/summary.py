@@ -162,8 +162,10 @@ def _coverage(judged: JudgedRun) -> Coverage:
         (figures.recorded, judged.faults[experiment.name].verdict)
         for experiment in judged.experiments
         for figures in experiment.rounds
+        if not figures.maintenance
     ]
-    is_maintenance = any(figures.maintenance for experiment in judged.experiments for figures in experiment.rounds)
+    has_maintenance = any(figures.maintenance for experiment in judged.experiments for figures in experiment.rounds)
+    is_maintenance = has_maintenance and not rounds_with_verdicts  # faults follow the upgrade of a chart
     return coverage.coverage_of(judged.run, rounds_with_verdicts, judged.verdicts, is_maintenance)
 
 

@@ -20,9 +20,10 @@ from click.testing import CliRunner
 from blinkchamber import helm
 from blinkchamber.cluster.children import run_to_end
 from blinkchamber.lifecycle import cluster_life
-from blinkchamber.own_chart import cluster, faults, findings, images, installing, run
+from blinkchamber.own_chart import cluster, faults, findings, images, installing, steps
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
+from chaosblink.maintenance import mailbox
 from chaosblink.recording.rule_results import FAIL, PASS, RuleResult
 from chaosblink.report.readiness import ConformanceReport
 from chaosblink.runs import from_job, run_folder
@@ -31,6 +32,7 @@ from chaosblink.waiting import until
 from tests.support import synthetic_run
 from tests.support.kubernetes.fake_api import FakeApi
 from tests.support.kubernetes.starting_pods import running, waiting
+from tests.support.recordings.maintenance import sent
 
 pytestmark = pytest.mark.usefixtures("has_helm")
 SERVER = """
@@ -68,6 +70,7 @@ class World:
 
     def __init__(self, folder):
         self.folder, self.steps, self.rule, self.fails_at = folder, [], PASS, {}
+        self.fails_first_check, self.endings, self.charts = False, [], []
         self.api = FakeApi({f"{root}/{kind}": {"items": []} for root, kinds in LISTS.items() for kind in kinds})
         for name, labels in (("a", {}), ("suite", {"chaosblink.io/suite": "true"})):
             self.api.objects[f"/api/v1/nodes/{name}"] = node = {"metadata": {"name": name, "labels": labels}}
@@ -93,12 +96,37 @@ class World:
         return ConformanceReport([rule], ["db-0"], "", datetime.datetime.now(), 1)
 
     def job(self, _api, _job, _folder, _progress, amend):
+        if folder := mailbox.current_folder():
+            return self.watch(folder, amend)
         self.step("run")
+        if self.fails_first_check:
+            return 2, []
         folder = synthetic_run.build(
             self.folder / "runs" / str(self.steps.count("run")), ["redis-master-kill"], rounds=1
         )
         amend([folder])
         return 0, [folder]
+
+    def watch(self, folder, amend):
+        """Let the upgrade begin, and wait for its end. A round of another experiment stands in for the recording."""
+        self.step("watch")
+        (folder / mailbox.READY).touch()
+        self.endings = until(lambda: sent(folder, "ends"), 120, "the upgrade ends")
+        run = synthetic_run.build(self.folder / "runs/upgrade", ["vault-leader-kill"], rounds=1)
+        amend([run])
+        run_folder.write_and_print_report(run)
+        return 0, [run]
+
+    def helm(self, verb, *words, **_):
+        files = [Path(word, "Chart.yaml") for word in words]
+        self.charts += [yaml.safe_load(file.read_text())["version"] for file in files if file.exists()]
+        self.step(verb)
+
+    def upgrade(self, *words):
+        """Run an upgrade from 1.0.0."""
+        earlier = shutil.copytree(self.folder / "shop", self.folder / "earlier")
+        (earlier / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")
+        return self.ask("--upgrade-from", earlier, *words)
 
     def ask(self, *words):
         given = ["run", "--chart", self.folder / "shop", "--namespace", "shop", *words]
@@ -122,8 +150,8 @@ def world(tmp_path, monkeypatch):
     monkeypatch.setattr(cluster_life, "kind_cluster_owner", lambda *_: "ours")
     monkeypatch.setattr(images, "kind_cache", lambda: tmp_path)
     monkeypatch.setattr(cluster.KindCluster, "kubectl", lambda _, verb, *__: verb == "apply" and made.step(verb))
-    monkeypatch.setattr(helm, "run", lambda verb, *_, **__: made.step(verb))
-    monkeypatch.setattr(run, "ServerSetUp", lambda *_, **__: set_up)
+    monkeypatch.setattr(helm, "run", made.helm)
+    monkeypatch.setattr(steps, "ServerSetUp", lambda *_, **__: set_up)
     monkeypatch.setattr(faults, "allow_chaos", lambda *_, **__: made.step("allow"))
     monkeypatch.setattr(findings, "apply_conformance_rules", made.conformance)
     monkeypatch.setattr(from_job, "_check_rights_and_pods", lambda *_: ("", []))
@@ -154,6 +182,42 @@ def test_a_chart_gets_one_report_with_its_rules_and_its_identity(world):
     assert not list((world.folder / "state").iterdir())
 
 
+def test_an_upgrade_and_the_faults_after_it_get_one_report_that_names_both_versions(world):
+    done = world.upgrade("--result", world.folder / "result.json")
+    assert done.exit_code == 0, done.output
+    assert "redis-master-kill" in (world.folder / "result.json").read_text()
+    assert world.steps == ["create", "build", "install", "allow", "watch", "upgrade", "allow", "run", "delete"]
+    assert (world.charts, world.endings) == (["1.0.0", "1.2.3"], [""])
+    [folder] = (world.folder / "runs").iterdir()
+    upgrade, fault = json.loads((folder / "plan.json").read_text())["rounds"]
+    assert ("--upgrade-from" in upgrade["command"], fault["experiment"]) == (True, "redis-master-kill")
+    chart = json.loads((folder / "run.json").read_text())["chart"]
+    assert (chart["earlier_version"], chart["version"]) == ("1.0.0", "1.2.3")
+    assert "Upgrade from shop 1.0.0" in (folder / "run.json").read_text()
+
+
+def test_a_refused_upgrade_fails_the_run_with_helms_reason_and_without_secrets(world):
+    world.fails_at["upgrade"] = helm.HelmError("spec: Forbidden, near s3cr3t-value and 0wn-s3cret")
+    done = world.upgrade("--set=db.password=0wn-s3cret")
+    assert (done.exit_code, world.steps[-2:]) == (1, ["upgrade", "delete"]), done.output
+    assert world.endings == [
+        "failed: Helm could not upgrade the chart: spec: Forbidden, near [left out] and [left out]"
+    ]
+    assert "the upgrade did not succeed" in (world.folder / "runs/upgrade/index.html").read_text()
+
+
+def test_servers_that_fail_the_first_check_only_after_the_upgrade_are_broken(world):
+    world.fails_first_check = True
+    done = world.upgrade()
+    assert done.exit_code == 1, done.output
+    assert json.loads((world.folder / "runs/upgrade/summary.json").read_text())["verdict"] == "BROKEN"
+
+
+def test_an_interrupted_run_does_not_begin_the_upgrade(world):
+    world.fails_at["watch"] = KeyboardInterrupt()
+    assert (world.upgrade().exit_code, world.steps[-2:]) == (130, ["watch", "delete"])
+
+
 def test_a_broken_rule_fails_the_run_before_it_can_become_the_gates_baseline(world):
     world.rule = FAIL
     done = world.ask("--gate", world.folder / "gate")
@@ -178,6 +242,9 @@ def test_a_broken_rule_fails_the_run_before_it_can_become_the_gates_baseline(wor
         (["--context=production"], "leave out --context"),
         (["--target=local"], "leave out --target"),
         (["--after-vault=true"], "the chart has none"),
+        (["--upgrade-from=v9"], "name a Git revision"),
+        (["--upgrade-from="], "is empty"),
+        (["--upgrade-from=v9", "--gate=baseline"], "an upgrade has one"),
         (["--load=much"], "--load"),
         (["redis-master-kil"], "redis-master-kill"),
         (["vault-leader-kill"], "the chart has no vault"),

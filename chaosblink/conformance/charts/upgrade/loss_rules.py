@@ -29,7 +29,7 @@ from chaosblink.conformance.charts.rules import (
 from chaosblink.conformance.charts.upgrade.versions import Upgrade, claims_of
 from chaosblink.recording.chart_results import WILL_IT_UPGRADE
 
-_SALTED_HASH = re.compile(r"\$2[aby]\$\d\d\$")
+SALTED_HASH = re.compile(r"\$2[aby]\$\d\d\$")
 """The output of bcrypt, which differs each time for the same password."""
 
 
@@ -50,7 +50,7 @@ def secrets(upgrade: Upgrade) -> ChartFindings:
             yield Unexamined(f"whether the pods accept the certificates and keys that the {secret} gets anew")
         elif upgrade.asks_cluster_in_values:
             yield Undecided(f"{origin} is generated again, unless a `lookup` in the values keeps it")
-        elif not _SALTED_HASH.search(text):
+        elif not SALTED_HASH.search(text):
             yield Violation(f"{origin} is generated again", at_fault=secret, settings=(whole_name_pattern(key),))
     yield HOLDS
     for server, old, new in _lasting_secrets(upgrade):

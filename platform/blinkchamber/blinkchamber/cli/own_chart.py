@@ -18,6 +18,10 @@ from chaosblink.platforms import TARGET_VARIABLE, PlatformError
 _OPTIONS: dict[str, dict[str, Any]] = {
     "--chart": {"metavar": "CHART", "help": "Install this Helm chart on a new kind cluster, and test it."},
     "--chart-version": {"metavar": "VERSION", "help": "For a chart in a repository [default: the newest]."},
+    "--upgrade-from": {
+        "metavar": "VERSION",
+        "help": "First install this Git revision, folder or archive, and upgrade it under load.",
+    },
     "--release": {"metavar": "NAME", "help": "The release's name [default: release-name]."},
     "--namespace": {"metavar": "NAME", "help": "The release's namespace [default: default]."},
     "--manifest": {
@@ -71,14 +75,21 @@ def _run(chart_choices: dict[str, Any], choices: dict[str, Any]) -> int:
         raise PlatformError("--chart tests a new kind cluster of its own: leave out --target")
     if not chart_choices["chart"]:
         raise PlatformError("--chart is empty: name a folder, an archive, a URL or REPOSITORY/NAME")
+    if chart_choices["upgrade_from"] == "":
+        raise PlatformError("--upgrade-from is empty: name a Git revision, a chart's folder or an archive")
+    if chart_choices["upgrade_from"] and choices["gate"]:
+        raise PlatformError("--gate compares six rounds, but an upgrade has one: leave out --gate or --upgrade-from")
     names = {key: chart_choices[key] for key in ("release", "namespace", "chart_version") if chart_choices[key]}
     values_files = tuple(map(str, choices["files"]))
     chart = Chart(chart_choices["chart"], values_files, choices["sets"], choices["texts"], **names)
-    before_install = chart_choices["before_install"] or ""
-    after_vault = chart_choices["after_vault"] or ""
-    platform_file = choices["file"]
     request = InstallRequest(
-        chart, chart_choices["manifest"], before_install, after_vault, chart_choices["image"], platform_file
+        chart,
+        manifests=chart_choices["manifest"],
+        before_install=chart_choices["before_install"] or "",
+        after_vault=chart_choices["after_vault"] or "",
+        images=chart_choices["image"],
+        corrections=choices["file"],
+        upgrade_from=chart_choices["upgrade_from"] or "",
     )
     options, earlier_run = run_commands.read_choices(choices)
     return install_and_test(request, options, earlier_run, choices["keep"], progress_printer())

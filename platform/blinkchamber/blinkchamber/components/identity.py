@@ -31,6 +31,9 @@ else:
 
 HOST = server.HOST
 
+CORES_WITH_ZITADEL, CORES_WITH_STAND_IN = 0.8, 0.45
+"""The cores that a platform's servers need under the usual load of logins, on our reference machine."""
+
 
 def runs_real_zitadel(values: dict[str, Any]) -> bool:
     """Return whether the chart's identity nodes run ZITADEL's own program."""

@@ -9,17 +9,17 @@ A `ConformanceReport` holds the results of all rules from one reading of the ser
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from blinkchamber.runs import suite_results
 from chaosblink.cli import conformance_reading
 from chaosblink.conformance.charts import identity
 from chaosblink.publish.outputs import judge_and_report
+from chaosblink.recording.chart_results import ChartResult
 from chaosblink.recording.files import RUN
-from chaosblink.recording.rule_results import FAIL, UNKNOWN
+from chaosblink.recording.rule_results import FAIL, OFF, UNKNOWN
 from chaosblink.report.readiness import ConformanceReport
 from chaosblink.runs.rule_verdicts import verdict_on_rule
 from chaosblink.system import text_files
@@ -43,33 +43,50 @@ def apply_conformance_rules(name: str, file: Path) -> ConformanceReport:
     return readings[-1]
 
 
-@dataclass(frozen=True)
+@dataclass
 class ReportAdditions:
-    """What a run's folder gets besides the results of its faults."""
+    """What a run's folder gets besides the results of its experiments. The steps of the run fill it in."""
 
     chart: identity.ChartIdentity
-    readiness: ConformanceReport
-    warnings: list[str]
+    earlier: identity.EarlierChart | None
     command: str
     """The command that repeats all of it."""
+    in_chart: dict[str, ChartResult]
+    """The rules that the reading of the chart has found broken, by their names."""
+    upgrade_rules: list[ChartResult] = field(default_factory=list)
+    readiness: ConformanceReport | None = None
+    """The rules' results on the running servers; None if an upgrade has failed before they were read."""
+    images: list[identity.RanImage] = field(default_factory=list)
 
-    def add_to(self, folders: list[Path], images: Iterable[identity.RanImage]) -> None:
+    def add_to(self, folders: list[Path], notes: list[str]) -> None:
         """Amend and publish a run. The second run of `--confirm` repeats only faults, so it gets no rules."""
-        ran_images = set(images)
         for folder in folders:
             if not (folder / RUN).exists():
                 continue
             if folder == folders[0]:
                 self._store_rules(folder)
-            identity.record(folder, self.chart, ran_images)
+            identity.record(folder, self.chart, self.images, self.earlier)
             facts = text_files.read_json(folder / RUN)
-            facts["warnings"] = [*facts.get("warnings", []), *self.warnings]
+            facts["warnings"] = [*facts.get("warnings", []), *notes, *self._seen_only_in_chart()]
             text_files.write_text(folder / RUN, json.dumps(facts, indent=1) + "\n")
             judge_and_report(folder)
 
     def _store_rules(self, folder: Path) -> None:
-        """Store a verdict for each rule. Without any, the run fails."""
-        if self.readiness.results:
-            suite_results.store(folder, [verdict_on_rule(result, self.command) for result in self.readiness.results])
-        else:
+        """Store a verdict for each rule. If the servers gave no result at all, the run fails."""
+        if self.readiness and not self.readiness.results:
             suite_results.fail_for_absence(folder, "conformance", self.readiness.error or "no rule applies")
+        of_servers = self.readiness.results if self.readiness else []
+        if results := [*map(self._with_places, self.upgrade_rules), *of_servers]:
+            suite_results.store(folder, [verdict_on_rule(result, self.command) for result in results])
+
+    def _with_places(self, result: ChartResult) -> ChartResult:
+        """Return a rule's result with the places in the chart where the reading has found its cause."""
+        predicted = self.in_chart.get(result.rule)
+        return replace(result, problems=predicted.problems) if predicted and result.status == FAIL else result
+
+    def _seen_only_in_chart(self) -> list[str]:
+        """Return a warning for each finding of the reading that has no verdict of its own."""
+        judged = {one.rule for one in (self.readiness.results if self.readiness else []) if one.status != OFF}
+        # The cluster shows only a part of what these rules read, so their holding does not refute a finding.
+        judged |= {one.rule for one in self.upgrade_rules if one.status == FAIL}
+        return [finding.warning for rule, finding in self.in_chart.items() if rule not in judged]

@@ -39,7 +39,7 @@ class Images:
     def of(cls, plan: InstallPlan) -> Images:
         """Return what the plan needs; PlatformError if one of the user's images is missing or would not be used."""
         prerequisites = Release([one for objects in plan.manifests.values() for one in objects])
-        workloads = [*plan.release.workloads, *prerequisites.workloads]
+        workloads = [one for version in plan.versions for one in version.release.workloads] + prerequisites.workloads
         containers = [container for workload in workloads for container in workload.all_containers]
         users_images = {full_name(name) for argument in plan.request.images for name in _names_in(argument)}
         recipes = {"suite": "suite"}
@@ -49,8 +49,8 @@ class Images:
             if built_here and name not in users_images:
                 # The chart may bring a Containerfile; otherwise it is one of BlinkChamber's images.
                 short_name = built_here[1]
-                file = plan.renderer.path / "images" / f"{short_name}.Containerfile"
-                recipes[short_name] = str(file) if file.is_file() else short_name
+                files = [one.renderer.path / "images" / f"{short_name}.Containerfile" for one in plan.versions]
+                recipes[short_name] = next((str(file) for file in reversed(files) if file.is_file()), short_name)
             policy = text_at(container.spec, "imagePullPolicy")
             always_pulls = policy == "Always" or (not policy and name.endswith(":latest"))
             if always_pulls and (built_here or name in users_images):

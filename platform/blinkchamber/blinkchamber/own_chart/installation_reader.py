@@ -15,7 +15,7 @@ from blinkchamber.own_chart.obstacles import Snapshot
 from chaosblink.conformance.charts.objects import mappings_at, text_at
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json
+from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json, NotFound
 from chaosblink.platforms.kubernetes.listing import is_pod_ready, why_not_ready
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.system.secret_patterns import MIN_SECRET_LENGTH
@@ -52,12 +52,21 @@ class InstallationReader:
         warnings = sorted(self.listed(CORE, "events", fieldSelector="type=Warning"), key=_event_time)
         return Snapshot(self.pods(), workloads, self.listed("/apis/batch/v1", "jobs"), warnings)
 
+    def secrets(self) -> dict[tuple[str, str], dict[str, bytes]]:
+        """Return the content of each Secret by its namespace and name, except for Helm's own records."""
+        listed = self.listed(CORE, "secrets", fieldSelector="type!=helm.sh/release.v1")
+        places = [(one["metadata"]["namespace"], one["metadata"]["name"]) for one in listed]
+        contents = {}
+        for place in places:
+            with suppress(NotFound):  # it has just been deleted
+                contents[place] = self._api.secret(*place)
+        return contents
+
     def secret_values(self) -> set[str]:
         """Return the values of the Secrets, so that they can be removed from what is shown."""
         values: set[str] = set()
         with suppress(PlatformError):
-            for one in self.listed(CORE, "secrets", fieldSelector="type!=helm.sh/release.v1"):
-                data = self._api.secret(one["metadata"]["namespace"], one["metadata"]["name"])
+            for data in self.secrets().values():
                 values |= {
                     value.decode(errors="replace").strip()
                     for key, value in data.items()

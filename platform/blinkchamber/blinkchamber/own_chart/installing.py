@@ -1,4 +1,4 @@
-"""Installs a user's chart for `chaosblink run --chart`, and waits until all its pods are ready.
+"""Installs and upgrades a user's chart for `chaosblink run --chart`, and waits until all its pods are ready.
 
 The `plan` has the user's `request` and the rendered chart (`release`). The user's manifests and --before-install
 command come first. While Helm runs, and afterwards, `_advance` is called repeatedly: it unseals Vault, replaces pods
@@ -31,7 +31,7 @@ from blinkchamber.own_chart.watching import InstallationWatch, Progress
 from chaosblink.conformance.charts.helm_program import find_or_fetch_helm
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import changes
-from chaosblink.platforms.kubernetes.api import CORE, ApiUnavailable, Conflict, NotFound
+from chaosblink.platforms.kubernetes.api import CORE, ApiUnavailable, Conflict, Json, NotFound
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.locations import RUNS_FOLDER
@@ -53,22 +53,29 @@ _NETWORKING = "/apis/networking.k8s.io/v1"
 class Installation:
     """One chart in one kind cluster. Get one from `installation()`, which also saves the logs and removes it.
 
-    Call `install` once, and then `admit_suite`, so that BlinkChaos's test clients can reach the servers.
+    Call `install` once, and then `admit_suite`, so that BlinkChaos's test clients can reach the servers. If the plan
+    has an earlier version, that is installed, and `upgrade` replaces it.
     """
 
     def __init__(self, cluster: KindCluster, plan: InstallPlan, progress: Progress) -> None:
         self.cluster = cluster
         self.plan = plan
         self._progress = progress
-        self._namespaces = sorted({plan.namespace, *plan.release.namespaces})
-        watched = None if cluster.is_new else self._namespaces  # in a cluster of our own, watch everything
-        self.watch = InstallationWatch(cluster.api, watched, progress)
+        self._version = plan.installed_first
+        """The version that is installed, or is being installed."""
+        self._namespaces = sorted({plan.namespace, *(name for one in plan.versions for name in one.release.namespaces)})
+        self.watch = self._new_watch(progress)
+        self._observe_upgrade: Callable[[list[Json]], None] | None = None
         self.notes: list[str] = []
         """Sentences for the report on what differs from a plain `helm install` in the user's cluster."""
         self.platform_file = ""
         """The platform file with our guesses about the servers, which is saved beside the logs."""
         self._created_namespaces: list[str] = []
         self._vault_was_open = False
+
+    def _new_watch(self, progress: Progress) -> InstallationWatch:
+        watched = None if self.cluster.is_new else self._namespaces  # in a cluster of our own, watch everything
+        return InstallationWatch(self.cluster.api, watched, progress)
 
     def note(self, *sentences: str) -> None:
         """Print each new sentence, and keep it for the report."""
@@ -91,19 +98,41 @@ class Installation:
                 _repeat_until_true(lambda: self.watch.is_done(self.watch.reader.snapshot()))
         if command := self.plan.request.before_install:
             self._run_user_command("--before-install", command, vault_variables={})
-        self.note(*nodes.imitate_storage(self.cluster.api, self.plan.release))
-        self._progress(f"installing {self.plan.request.chart.release} into the namespace {self.plan.namespace}")
+        for version in self.plan.versions:
+            self.note(*nodes.imitate_storage(self.cluster.api, version.release))
+        request = self.plan.request
+        which = f" as it was in {request.upgrade_from}" if request.upgrade_from else ""
+        self._progress(f"installing {request.chart.release}{which} into the namespace {self.plan.namespace}")
+        self._apply_chart("install", set_up)
+        self._progress("all pods are ready")
+
+    def upgrade(self, set_up: ServerSetUp, progress: Progress, observe: Callable[[list[Json]], None]) -> None:
+        """Upgrade to today's version, and wait until its pods have replaced the old ones; PlatformError otherwise.
+
+        `observe` gets all pods about once a second.
+        """
+        self._version = self.plan
+        self._observe_upgrade = observe
+        self.watch = self._new_watch(progress)
+        progress(f"upgrading {self.plan.request.chart.release}")
+        has_vault = self.plan.release.servers_of_kind("vault")  # the search for one would disturb the clients
+        self._apply_chart("upgrade", set_up if has_vault else None, "--reset-values")
+        progress("all new pods are ready")
+        for name in self.watch.reader.snapshot().with_old_pods():
+            self.note(f"The upgrade has left the old pods of {name} running, because of its updateStrategy.")
+
+    def _apply_chart(self, verb: str, set_up: ServerSetUp | None, *options: str) -> None:
+        """Run `helm install` or `helm upgrade`, and wait until everything is ready."""
         self.watch.note_progress()
         try:
-            chart_arguments = self.plan.renderer.install_arguments()  # the release's name, the chart and its values
-            arguments = [f"--timeout={STEP_TIMEOUT_S}s", *chart_arguments]
+            chart_arguments = self._version.renderer.install_arguments()  # the release's name, chart and values
+            arguments = [f"--timeout={STEP_TIMEOUT_S}s", *options, *chart_arguments]
             helm_runs = NotReady("Helm", WaitReason.STARTING)  # so the watch does not take the installation for done
-            self._helm("install", *arguments, meanwhile=lambda: self._advance(set_up, helm_runs))
+            self._helm(verb, *arguments, meanwhile=lambda: self._advance(set_up, helm_runs))
         except helm.HelmError as error:
             troubles = [one for one in self.watch.reader.snapshot().not_ready() if one.why.is_trouble]
-            raise self.watch.failure(f"Helm could not install the chart: {str(error)[:1000]}", troubles) from None
+            raise self.watch.failure(f"Helm could not {verb} the chart: {str(error)[:1000]}", troubles) from None
         _repeat_until_true(lambda: self._advance(set_up))
-        self._progress("all pods are ready")
 
     def admit_suite(self) -> None:
         """Let BlinkChaos's test clients reach the pods that the chart's NetworkPolicies shield."""
@@ -188,8 +217,11 @@ class Installation:
                 *also_awaited,
                 *awaited_vault,
                 *self._replace_uninjected(snapshot),
-                *awaited_from_operators(self.plan, snapshot.pods),
+                *awaited_from_operators(self._version, snapshot.pods),
             ]
+            if self._observe_upgrade:
+                self._observe_upgrade(snapshot.pods)
+                others += snapshot.unfinished_rollouts()
             return self.watch.is_done(snapshot, others)
         except ApiUnavailable as error:
             nothing = Snapshot(pods=[], workloads=[], jobs=[], warnings=[])

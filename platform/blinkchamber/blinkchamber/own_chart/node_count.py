@@ -56,8 +56,11 @@ def machine_resources() -> Resources:
     return Resources(psutil.cpu_count() or 1, psutil.virtual_memory().total / 2**30)
 
 
-def count_needed(release: Release, node_size: Resources) -> int:
-    """Return the number of nodes for the chart's pods; PlatformError if they do not fit on the most."""
+def count_needed(release: Release, node_size: Resources, surge: int = 0) -> int:
+    """Return the number of nodes for the chart's pods; PlatformError if they do not fit on the most.
+
+    Each Deployment gets room for `surge` further pods, which a rolling update starts before it stops the old ones.
+    """
     for workload in (one for one in release.workloads if one.replicas):
         free = node_size.minus(_RESERVED_ON_WORKER)
         requested = _pod_requests(workload)
@@ -69,7 +72,7 @@ def count_needed(release: Release, node_size: Resources) -> int:
     for count in range(MIN_NODES, MAX_NODES + 1):
         free_on_workers = [node_size.minus(_RESERVED_ON_WORKER)] * (count - 1)
         free_by_node = [node_size.minus(_RESERVED_ON_CONTROL_PLANE), *free_on_workers]
-        unschedulable = _first_unschedulable(servers, free_by_node)
+        unschedulable = _first_unschedulable(servers, free_by_node, surge)
         if not unschedulable:
             return count
     raise PlatformError(
@@ -111,7 +114,7 @@ def _pod_requests(workload: Workload) -> Resources:
     return Resources(total("cpu"), total("memory") / 2**30)
 
 
-def _first_unschedulable(servers: list[Workload], free_by_node: list[Resources]) -> Workload | None:
+def _first_unschedulable(servers: list[Workload], free_by_node: list[Resources], surge: int) -> Workload | None:
     """Put each pod on the emptiest node that admits it, as the scheduler does, and reduce `free_by_node` accordingly.
 
     Return the first workload with a pod that finds no node. Nodes are indexes into `free_by_node`.
@@ -119,7 +122,8 @@ def _first_unschedulable(servers: list[Workload], free_by_node: list[Resources])
     pods_by_node: list[list[Workload]] = [[] for _ in free_by_node]
     for workload in servers:
         requested = _pod_requests(workload)
-        for _ in range(workload.replicas):
+        is_rolled_out = workload.replicas and workload.object.kind == "Deployment"
+        for _ in range(workload.replicas + (surge if is_rolled_out else 0)):
             roomy = [node for node, room in enumerate(free_by_node) if room.has_room_for(requested)]
             if not (possible := [node for node in roomy if _placement_allows(pods_by_node[node], workload)]):
                 return workload

@@ -83,14 +83,16 @@ class Snapshot:
     def milestones(self) -> set[str]:
         """Return a text for each step that an object has reached. A new text means progress.
 
-        The steps are a Job's start and end, a pod's conditions, and each pulled image. A restart, or a Job's next
-        attempt, adds none.
+        The steps are a Job's start and end, a pod's conditions, each pulled image and each replaced pod. A restart, or
+        a Job's next attempt, adds none.
         """
         reached = set()
         for job in self.jobs:
             if _owner_kind(job) != "CronJob":
                 is_complete = bool(_true_condition(job, "Complete"))
                 reached.add(f"{_qualified_name(job)} {is_complete}")  # one text while it runs, and another afterwards
+        for workload in self.workloads:  # a StatefulSet's new pods have the names of the old ones
+            reached.add(f"{_qualified_name(workload)} has {_updated_pods(workload)} new pods")
         for pod in self._server_pods():
             reached |= {
                 f"{_qualified_name(pod)} {one['type']}"
@@ -100,6 +102,22 @@ class Snapshot:
             pulled = [container for container in _container_statuses(pod) if container.get("imageID")]
             reached |= {f"{_qualified_name(pod)} {container['name']}" for container in pulled}
         return reached
+
+    def unfinished_rollouts(self) -> Iterator[NotReady]:
+        """Yield the workloads that have yet to replace some pods, and the old pods that are still ending."""
+        for workload in self.workloads:
+            has_noticed = int_at(workload, "status", "observedGeneration") >= int_at(workload, "metadata", "generation")
+            exempt = int_at(workload, "spec", "updateStrategy", "rollingUpdate", "partition")
+            is_replacing = _old_pods(workload) > exempt and not _waits_for_deletion(workload)
+            if is_replacing or not has_noticed:
+                yield NotReady(_qualified_name(workload), WaitReason.STARTING, "its pods are being replaced")
+        for pod in self.pods:
+            if "deletionTimestamp" in pod["metadata"]:
+                yield NotReady(_qualified_name(pod), WaitReason.STARTING, "it is ending")
+
+    def with_old_pods(self) -> list[str]:
+        """Return the names of the workloads that have pods from an earlier template."""
+        return [workload["metadata"]["name"] for workload in self.workloads if _old_pods(workload) > 0]
 
     def _server_pods(self) -> list[Json]:
         """Return the pods that should become ready: not those of Jobs, nor those that have ended or are ending."""
@@ -142,7 +160,7 @@ class Snapshot:
             # A DaemonSet has other names for these numbers than the other workloads, and missing ones count as 0.
             wanted = int_at(status, "desiredNumberScheduled", default=int_at(workload, "spec", "replicas", default=1))
             ready_pods = int_at(status, "readyReplicas") + int_at(status, "numberReady")
-            existing_pods = int_at(status, "replicas") + int_at(status, "currentNumberScheduled")
+            existing_pods = _existing_pods(workload)
             if ready_pods >= wanted:
                 continue
             name = _qualified_name(workload)
@@ -183,6 +201,22 @@ class Snapshot:
                 if "running" in container["state"]:
                     return NotReady(name, WaitReason.JOB_RUNS, "it has not ended", _log_source(pod, container))
         return NotReady(name, WaitReason.PULLING, "it has not ended")
+
+
+def _existing_pods(workload: Json) -> int:
+    return int_at(workload, "status", "replicas") + int_at(workload, "status", "currentNumberScheduled")
+
+
+def _updated_pods(workload: Json) -> int:
+    return int_at(workload, "status", "updatedReplicas") + int_at(workload, "status", "updatedNumberScheduled")
+
+
+def _old_pods(workload: Json) -> int:
+    return _existing_pods(workload) - _updated_pods(workload)
+
+
+def _waits_for_deletion(workload: Json) -> bool:
+    return text_at(workload, "spec", "updateStrategy", "type") == "OnDelete"
 
 
 def _should_become_ready(pod: Json) -> bool:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import click
@@ -19,6 +19,7 @@ from chaosblink.conformance.charts import documents, manifest_files, reading
 from chaosblink.conformance.charts.objects import Object, text_at
 from chaosblink.conformance.charts.renderer import Chart, Renderer
 from chaosblink.conformance.charts.rules import ChartRelease
+from chaosblink.conformance.charts.upgrade.baseline import render_baseline
 from chaosblink.instances import PlatformError, raise_if_any
 from chaosblink.platforms.kubernetes import names
 from chaosblink.recording.chart_results import ChartResult
@@ -43,6 +44,8 @@ class InstallRequest:
     images: tuple[str, ...] = ()
     corrections: Path | None = None
     """The --platform file, whose keys override what BlinkChaos guesses about the servers."""
+    upgrade_from: str = ""
+    """The version to install first: a Git revision, a folder or an archive."""
 
     @property
     def has_command(self) -> bool:
@@ -59,6 +62,20 @@ class InstallPlan:
     manifests: dict[Path, list[Object]]
     findings: dict[str, ChartResult]
     """The broken rules that do not stop the installation, by their names."""
+    rules_off: dict[str, str] = field(default_factory=dict)
+    earlier: InstallPlan | None = None
+    """The plan for the version of --upgrade-from."""
+    notes: tuple[str, ...] = ()
+    """Sentences for the report on what we could only guess."""
+
+    @property
+    def installed_first(self) -> InstallPlan:
+        return self.earlier or self
+
+    @property
+    def versions(self) -> list[InstallPlan]:
+        """The plans of all versions that the cluster gets, in their order."""
+        return [self.earlier, self] if self.earlier else [self]
 
     @property
     def namespace(self) -> str:
@@ -90,14 +107,29 @@ def install_plan(request: InstallRequest, rules_off: dict[str, str], progress: P
         findings = {
             one.rule: one for one in chart_reading.results if isinstance(one, ChartResult) and one.status == FAIL
         }
+        plan = InstallPlan(request, renderer, release, manifests, findings, rules_off)
+        if request.upgrade_from:
+            plan = _with_earlier_version(plan)
         servers = ", ".join(chart_reading.servers) or "no known server"
         progress(f"read the chart {chart_reading.name}: {len(release.objects)} objects, with {servers}")
-        for finding in findings.values():
+        for finding in plan.findings.values():
             progress(f"warning: {finding.warning}")
         supplies_nothing = not (manifests or request.has_command)
         if chart_reading.expected and supplies_nothing:
             progress(f"expected from outside the chart: {'; '.join(chart_reading.expected)}")
-        yield InstallPlan(request, renderer, release, manifests, findings)
+        yield plan
+
+
+def _with_earlier_version(plan: InstallPlan) -> InstallPlan:
+    """Add the version of --upgrade-from, and what the reading predicts for the upgrade. That stops nothing."""
+    baseline = render_baseline(plan.request.upgrade_from, plan.renderer)
+    predictions = reading.predict_upgrade(baseline, plan.renderer, plan.release, plan.rules_off)
+    return replace(
+        plan,
+        findings=plan.findings | {one.rule: one for one in predictions if one.status == FAIL},
+        earlier=replace(plan, renderer=baseline.renderer, release=baseline.release, findings={}),
+        notes=tuple(f"Not rehearsed: {guess}." for guess in baseline.guesses),
+    )
 
 
 def _check_namespace_and_folder(chart: Chart) -> None:

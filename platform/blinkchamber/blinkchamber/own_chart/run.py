@@ -1,8 +1,8 @@
 """`chaosblink run --chart`: tests a user's own Helm chart in a temporary kind cluster, and writes one report.
 
 The steps: read the chart, create the cluster, install the chart, create accounts and a platform file for its servers,
-apply the conformance rules, and run the experiments. `corrections` are the keys of the user's --platform file, which
-override what BlinkChaos guesses about the servers.
+apply the conformance rules, and run the experiments. This module has the first two, and `steps` the others.
+`corrections` are the keys of the user's --platform file, which override what BlinkChaos guesses about the servers.
 
 A platform file describes the servers to test. `earlier` names the runs with which this one is compared.
 """
@@ -10,36 +10,32 @@ A platform file describes the servers to test. `earlier` names the runs with whi
 from __future__ import annotations
 
 import os
-import re
 import shlex
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 
-import click
-
-from blinkchamber.own_chart import cluster, experiment_choice, faults, findings, node_count, nodes
+from blinkchamber.own_chart import cluster, experiment_choice, node_count, nodes
+from blinkchamber.own_chart.findings import ReportAdditions
 from blinkchamber.own_chart.images import Images
 from blinkchamber.own_chart.installing import Installation, installation
 from blinkchamber.own_chart.planning import InstallPlan, InstallRequest, Progress, install_plan
-from blinkchamber.own_chart.set_up import ServerSetUp, as_yaml, read_corrections
+from blinkchamber.own_chart.set_up import read_corrections
+from blinkchamber.own_chart.steps import ChartSteps
 from blinkchamber.own_chart.zitadel_version import check_zitadel
 from chaosblink.conformance.charts import identity, reading
+from chaosblink.conformance.charts.release import Release
 from chaosblink.experiments.options import Options
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.file import path_keys
 from chaosblink.platforms.file.file_schema import RULES_OFF
 from chaosblink.platforms.file.platform_file import LOCUSTFILE
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.publish.earlier import EarlierRuns
 from chaosblink.publish.outputs import print_run_summary
-from chaosblink.recording.rule_results import OFF
 from chaosblink.runs import locustfiles, run_folder
 from chaosblink.runs.run_and_report import check_options
 from chaosblink.system import subject
 from chaosblink.system.environment import SUMMARY_FOLLOWS_VARIABLE
-from chaosblink.system.state import write_private
 
 NODES_FOR_BLINKCHAOS = 1
 
@@ -62,11 +58,13 @@ def install_and_test(
     rules_off = _rules_off(request, corrections)
     cluster.fetch_helm()
     with install_plan(request, rules_off, progress) as plan:
-        check_zitadel(plan, corrections)
+        for version in plan.versions:
+            check_zitadel(version, corrections)
         experiment_choice.check_choice(options, plan, corrections)
         images = Images.of(plan)
-        chart_nodes = node_count.count_needed(plan.release, node_count.machine_resources())
-        chart_identity = identity.identify(plan.renderer.as_local_files())
+        chart_nodes = _count_nodes(plan)
+        repeat_with = shlex.join(_repeating_options(request))
+        additions = _report_additions(plan, f"chaosblink run {repeat_with}")
         variables = _variables_for_run(request)
         if existing_cluster:
             cluster_context = cluster.borrowed_cluster(existing_cluster, images)
@@ -79,13 +77,12 @@ def install_and_test(
             installation(kind_cluster, plan, progress, keep=keep or kind_cluster.is_new) as installed,
         ):
             _arrange_nodes(installed)
-            platform_file = _install(installed, chart_identity.name, corrections, progress)
+            steps = ChartSteps(installed, corrections, additions, progress)
+            steps.install()
             if keep:
-                command = f"chaosblink run --context {kind_cluster.context} --platform {platform_file}"
+                command = f"chaosblink run --context {kind_cluster.context} --platform {steps.platform_file}"
                 progress(f"to test it again: {command}")
-            exit_code, folders = _check_and_run_experiments(
-                installed, chart_identity, platform_file, options, earlier, progress
-            )
+            exit_code, folders = steps.test(options, earlier, repeat_with)
             if exit_code:
                 installed.save_logs()
     if folders:  # any further one is the repetition for --confirm
@@ -101,6 +98,21 @@ def _rules_off(request: InstallRequest, corrections: Json) -> dict[str, str]:
     return {}
 
 
+def _count_nodes(plan: InstallPlan) -> int:
+    """Return the number of nodes that every version's pods need, also while an upgrade replaces them."""
+    surge = 1 if plan.earlier else 0
+    return max(node_count.count_needed(one.release, node_count.machine_resources(), surge) for one in plan.versions)
+
+
+def _report_additions(plan: InstallPlan, command: str) -> ReportAdditions:
+    """Return what the report says about the chart, as far as that is known before the installation."""
+    earlier = None
+    if plan.earlier:
+        of_earlier = identity.identify(plan.earlier.renderer.as_local_files())
+        earlier = identity.EarlierChart(plan.request.upgrade_from, of_earlier)
+    return ReportAdditions(identity.identify(plan.renderer.as_local_files()), earlier, command, plan.findings)
+
+
 def _variables_for_run(request: InstallRequest) -> dict[str, str]:
     """Return the variables that tell the run in the cluster the version under test, and that we print its summary."""
     version = subject.current_subject(Path(request.chart.source, "Chart.yaml"))
@@ -109,10 +121,11 @@ def _variables_for_run(request: InstallRequest) -> dict[str, str]:
 
 def _arrange_nodes(installed: Installation) -> None:
     """Give a new cluster's nodes the labels that the chart asks for, and warn if it overbooks this machine."""
-    release = installed.plan.release
+    plan = installed.plan
     if installed.cluster.is_new:
-        installed.note(*nodes.label_and_taint(installed.cluster.api, release))
-    installed.note(*node_count.overbooking_warnings(release, node_count.machine_resources()))
+        every_version = Release([one for version in plan.versions for one in version.release.objects], plan.namespace)
+        installed.note(*nodes.label_and_taint(installed.cluster.api, every_version))
+    installed.note(*node_count.overbooking_warnings(plan.release, node_count.machine_resources()))
 
 
 def _load_corrections(file: Path | None) -> Json:
@@ -124,65 +137,6 @@ def _load_corrections(file: Path | None) -> Json:
     return corrections
 
 
-def _with_namespaces(corrections: Json, plan: InstallPlan) -> Json:
-    """Add the namespace of each kind of server that the chart puts outside the release's."""
-    completed = dict(corrections)
-    for container in plan.release.servers:
-        namespaces = {one.workload.namespace for one in plan.release.servers_of_kind(container.server_kind)}
-        entry = completed.get(container.server_kind, {})  # None if the user has left this server out
-        if plan.namespace not in namespaces and entry is not None:
-            completed[container.server_kind] = {"namespace": container.workload.namespace} | entry
-    return completed
-
-
-def _install(installed: Installation, chart_name: str, corrections: Json, progress: Progress) -> Path:
-    """Install the chart, create the test accounts, and return the path of the platform file."""
-    kind_cluster = installed.cluster
-    corrections = _with_namespaces(corrections, installed.plan)
-    set_up = ServerSetUp(
-        kind_cluster.api, installed.plan.namespace, corrections, progress, own_cluster=kind_cluster.is_new
-    )
-    installed.install(set_up)
-    installed.admit_suite()
-    content = set_up.create_accounts_and_describe()
-    # The file is named after the chart, because only runs whose files have the same name are compared.
-    file = kind_cluster.folder / f"{re.sub('[^a-z0-9]+', '-', chart_name.lower())}.yaml"
-    write_private(file, as_yaml(content).encode())
-    installed.platform_file = as_yaml(path_keys.without_header_values(content))
-    return file
-
-
-def _check_and_run_experiments(
-    installed: Installation,
-    chart_identity: identity.ChartIdentity,
-    platform_file: Path,
-    options: Options,
-    earlier: EarlierRuns,
-    progress: Progress,
-) -> tuple[int, list[Path]]:
-    """Apply the conformance rules and run the experiments; return the exit code and the run folders."""
-    progress("allowing chaos")
-    faults.allow_chaos(installed.cluster, platform_file, every_fault=True)
-    progress("applying the conformance rules")
-    broken_in_chart = installed.plan.findings
-    live_results = findings.apply_conformance_rules(installed.cluster.name, platform_file)
-    conformance = live_results.with_places(broken_in_chart)  # its fixes say where to edit the chart
-    click.echo(f"conformance: {conformance.error}" if conformance.error else conformance.text())
-    checked_live = {one.rule for one in conformance.results if one.status != OFF}
-    only_seen_in_chart = [finding.warning for rule, finding in broken_in_chart.items() if rule not in checked_live]
-    warnings = [*installed.notes, *only_seen_in_chart]
-    repeat_with = shlex.join(_repeating_options(installed.plan.request))
-    additions = findings.ReportAdditions(chart_identity, conformance, warnings, f"chaosblink run {repeat_with}")
-    images = identity.images_of(installed.watch.reader.pods())
-
-    def amend(folders: list[Path]) -> None:
-        with suppress(PlatformError):  # then the images from before the faults are enough
-            images.extend(identity.images_of(installed.watch.reader.pods()))
-        additions.add_to(folders, images)
-
-    return faults.run_experiments(installed.cluster, platform_file, options, progress, earlier, amend, repeat_with)
-
-
 def _repeating_options(request: InstallRequest) -> Iterator[str]:
     """Yield the options that repeat a request. Commands and the values of --set may hold secrets, and are left out."""
     chart = request.chart
@@ -190,6 +144,7 @@ def _repeating_options(request: InstallRequest) -> Iterator[str]:
     given = {
         "--chart": [without_secrets(chart.source)],
         "--chart-version": [chart.chart_version],
+        "--upgrade-from": [request.upgrade_from],
         "-f": chart.files,
         "--set": [f"{one.partition('=')[0]}=..." for one in chart.settings],
         "--set-string": [f"{one.partition('=')[0]}=..." for one in chart.strings],

@@ -117,7 +117,7 @@ class InstallationWatch:
 
     def _show_awaited(self, awaited: list[NotReady]) -> None:
         """Print a line on what is awaited, unless the last one is too recent."""
-        short_names = [one.name.rpartition("/")[2] for one in awaited]
+        short_names = list(dict.fromkeys(one.name.rpartition("/")[2] for one in awaited))
         line = ", ".join(short_names[:_MAX_NAMES_SHOWN])
         if len(short_names) > _MAX_NAMES_SHOWN:
             line += f" and {len(short_names) - _MAX_NAMES_SHOWN} more"

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.clients import routes
-from blinkchamber.components.identity import runs_real_zitadel
+from blinkchamber.components.identity import CORES_WITH_STAND_IN, CORES_WITH_ZITADEL, runs_real_zitadel
 from chaosblink.clients.extras import Extras
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import BYSTANDER_DEADLINE_MS
@@ -84,7 +84,7 @@ class PlatformExtras(Extras):
 
     def cores_under_load(self) -> float:
         """Return the cores that the servers need under the usual load: more with ZITADEL than with our imitation."""
-        return 0.8 if runs_real_zitadel(self.target.settings) else 0.45
+        return CORES_WITH_ZITADEL if runs_real_zitadel(self.target.settings) else CORES_WITH_STAND_IN
 
     def services(self) -> Services:
         """Return the addresses and accounts of all services, including the test users' logins and mail."""
