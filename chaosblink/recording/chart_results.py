@@ -73,6 +73,8 @@ class ChartResult(RuleResult):
     """Values in YAML that repair the findings, as far as their charts are known."""
     problems: tuple[Problem, ...] = ()
     """One for each of the `findings`."""
+    was_broken_before: bool = False
+    """Whether it is OFF only because the version before an upgrade has the same findings, which `why` names."""
 
     @property
     def warning(self) -> str:

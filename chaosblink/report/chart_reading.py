@@ -1,12 +1,14 @@
 """Words the answer of `chaosblink conformance` for a Helm chart or manifests, which it reads without installing them.
 
 Each rule belongs to a question: START, FAIL_OVER, VALUES or UPGRADE. It holds (PASS), is broken (FAIL), could not
-be applied (UNKNOWN or NOT_CHECKED), or was turned OFF by the user. The best verdict is CLEAN and not READY, because
-nothing has run. The base class words the same answer for live servers, and provides the JSON and JUnit output.
+be applied (UNKNOWN or NOT_CHECKED), or is OFF, because the user says so or it was broken before an upgrade. The best
+verdict is CLEAN and not READY, because nothing has run. The base class words the same answer for live servers, and
+provides the JSON and JUnit output.
 """
 
 from __future__ import annotations
 
+import shlex
 import textwrap
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -34,6 +36,9 @@ _ANSWERS = {
     WILL_IT_UPGRADE: "The upgrade will fail, interrupt the service or lose data.",
 }
 _NOTHING_BROKEN = "Reading found no broken rule."
+_UNSEEN_IN_AN_UPGRADE = (
+    "Reading does not see clients outside the chart, migrations, or how old and new pods work together."
+)
 _MOST_SHOWN = 30
 """How many findings of one rule the terminal shows without --verbose."""
 
@@ -103,6 +108,11 @@ class ChartReading(ConformanceReport):
             where = " in the parts that it examined" if self.unexamined else ""
             obstacle = "new obstacle" if self.upgrade_from else "obstacle"
             finding = " ".join(self._reasons_against_pass().values()) or f"Reading found no {obstacle}{where}."
+        if self.upgrade_from:
+            finding += f" {_UNSEEN_IN_AN_UPGRADE}"
+        if self.upgrade_from and self.options in self.test_run:  # the run can install this chart
+            command = f"{self.test_run} --upgrade-from {shlex.quote(self.upgrade_from)}"
+            return f"{finding} Only a run shows that the upgrade works: `{command}`."
         command = f"{self.test_run} {self.proof}".strip()
         return f"{finding} Only a real kill proves a failover: `{command}`."
 
@@ -119,7 +129,7 @@ class ChartReading(ConformanceReport):
             paragraphs = self._findings(DO_VALUES_MATTER) or [_NOTHING_BROKEN]
             if any(each.question == WILL_IT_UPGRADE for each in self.results):
                 paragraphs.append(click.style(WILL_IT_UPGRADE, bold=True))
-                paragraphs += self._findings(WILL_IT_UPGRADE) or [_NOTHING_BROKEN]
+                paragraphs += self._findings(WILL_IT_UPGRADE) or [self._upgrade_without_findings()]
             paragraphs += [*self._left_open(), self._verdict_paragraph()]
         else:
             paragraphs = [wrapped(f"{self.heading} {self.origin}") + "\n" + self._verdict_paragraph()]
@@ -128,6 +138,12 @@ class ChartReading(ConformanceReport):
                     paragraphs += [click.style(question, bold=True), *findings]
             paragraphs += self._left_open()
         return "\n\n".join(filter(None, paragraphs))
+
+    def _upgrade_without_findings(self) -> str:
+        statuses = {each.status for each in self.results if each.question == WILL_IT_UPGRADE}
+        if statuses & {UNKNOWN, NOT_CHECKED}:
+            return "Reading cannot tell, for the reasons below."
+        return "Reading found nothing against it, but only a run can say yes."
 
     def _verdict_paragraph(self) -> str:
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
@@ -155,7 +171,7 @@ class ChartReading(ConformanceReport):
         """Return why the chart does not pass although no rule objects: too little was examined."""
         if not self.servers:
             return {"chart": "Reading found no server that BlinkChaos knows, so it cannot tell."}
-        if all(each.status == OFF for each in self.results if each.question == WILL_IT_FAIL_OVER):
+        if all(_is_turned_off(each) for each in self.results if each.question == WILL_IT_FAIL_OVER):
             return {"chart": "No rule about a failover was applied."}
         return {}
 
@@ -180,6 +196,11 @@ class ChartReading(ConformanceReport):
 
     def _proof(self, result: RuleResult) -> str:
         return super()._proof(result) if result.experiment else ""
+
+
+def _is_turned_off(result: RuleResult) -> bool:
+    """Return whether the user has kept a rule from being applied."""
+    return result.status == OFF and not (isinstance(result, ChartResult) and result.was_broken_before)
 
 
 def _listed(problems: Sequence[Problem]) -> Iterator[str]:

@@ -116,9 +116,9 @@ class ConformanceReport:
         """Words such as `12 of 14 rules hold, 2 broken`."""
         if self.error:
             return "no rule was applied"
-        by_status = Counter(each.status for each in self.results)
-        others = "".join(f", {by_status[status]} {word}" for status, word in _STATUS_WORDS.items() if by_status[status])
-        return f"{by_status[PASS]} of {len(self.results)} rules hold{others}"
+        words = Counter(_status_word(each) for status in _STATUS_WORDS for each in self._results_with(status))
+        others = "".join(f", {count} {word}" for word, count in words.items())
+        return f"{len(self._results_with(PASS))} of {len(self.results)} rules hold{others}"
 
     def assuming(self, what: str) -> ConformanceReport:
         """Return a copy in which each result that names a successor holds only under the condition `what`."""
@@ -201,7 +201,7 @@ class ConformanceReport:
         """Yield the paragraphs on the rules that gave no answer. Rules with the same reason share one."""
         alike = defaultdict(list)
         for each in (*self._results_with(UNKNOWN), *self._results_with(NOT_CHECKED), *self._results_with(OFF)):
-            alike[_STATUS_WORDS[each.status].capitalize(), each.why, each.fix].append(each.rule)
+            alike[_status_word(each).capitalize(), each.why, each.fix].append(each.rule)
         for (word, why, fix), rules in alike.items():
             lines = [f"{word}: {', '.join(rules)}", f"  Reason: {why}"]
             if fix:
@@ -239,6 +239,11 @@ class ConformanceReport:
             proof = xml_text(f"\n{self._proof(result)}") if result.status == FAIL else ""
             ElementTree.SubElement(case, "failure", type=result.status, message=line).text = line + proof
         return case
+
+
+def _status_word(result: RuleResult) -> str:
+    was_broken_before = isinstance(result, ChartResult) and result.was_broken_before
+    return "already broken before the upgrade" if was_broken_before else _STATUS_WORDS[result.status]
 
 
 def printable(text: str) -> str:

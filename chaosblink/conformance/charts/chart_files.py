@@ -89,10 +89,14 @@ class ChartFiles:
         return own
 
     @property
+    def asked_apis(self) -> set[str]:
+        """The APIs for which its own or its sub-charts' templates ask the cluster."""
+        return set(_ASKED_API.findall(self.templates)).union(*(chart.asked_apis for chart in self.children.values()))
+
+    @property
     def add_on_apis(self) -> list[str]:
-        """The APIs of add-ons for which its own or its sub-charts' templates ask, such as `cert-manager.io/v1`."""
-        own = {api for api in _ASKED_API.findall(self.templates) if is_add_on(api) and not api.startswith(_OPENSHIFT)}
-        return sorted(own.union(*(chart.add_on_apis for chart in self.children.values())))
+        """Those of them that belong to add-ons, such as `cert-manager.io/v1`."""
+        return sorted(api for api in self.asked_apis if is_add_on(api) and not api.startswith(_OPENSHIFT))
 
     @property
     def wording(self) -> str:

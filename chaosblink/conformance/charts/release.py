@@ -316,6 +316,16 @@ class Container:
         """Return the text of the first variable whose name matches, or an empty one."""
         return next((value.text or "" for name, value in self.variables.items() if re.fullmatch(pattern, name)), "")
 
+    def values_named(self, pattern: str) -> dict[str, Value]:
+        """Return the variables whose names match. For `NAME_FILE`, the result has that file's content as `NAME`."""
+        found = {}
+        for variable, value in self.variables.items():
+            name = variable.removesuffix("_FILE")
+            if re.fullmatch(pattern, name):
+                path = value.text or ""
+                found[name] = value if name == variable else self.files.get(path, Value(None, f"the file {path}"))
+        return found
+
     @cached_property
     def files(self) -> dict[str, Value]:
         """Its files from ConfigMaps and Secrets, by path."""

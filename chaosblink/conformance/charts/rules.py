@@ -23,6 +23,7 @@ from chaosblink import components
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts import addresses
 from chaosblink.conformance.charts.addresses import ServiceFinder
+from chaosblink.conformance.charts.container_settings import Value
 from chaosblink.conformance.charts.objects import Object, flattened, merged
 from chaosblink.conformance.charts.release import Container, Release, Workload
 from chaosblink.recording.chart_results import ChartResult, FixPlace, Problem
@@ -90,8 +91,12 @@ class ChartSupport:
     """The ports on which servers of a kind talk to each other, if those are not the clients'."""
     need_a_majority: tuple[str, ...] = ()
     """The kinds of server that vote, and so need more than half of their pods."""
-    lasting_secrets: Mapping[str, str] = field(default_factory=dict)
-    """For each kind of server, a pattern for the variables with secrets that its stored data depends on."""
+    lasting_secrets: Mapping[str, Callable[[Container], Mapping[str, Value]]] = field(default_factory=dict)
+    """For each kind of server, returns the secrets that its stored data or its running peers depend on."""
+    lasting_names: Mapping[str, Callable[[Container], Mapping[str, Value]]] = field(default_factory=dict)
+    """For each kind of server, returns the names of the users and databases that its first start has set up."""
+    data_folders: Mapping[str, Callable[[Container], str]] = field(default_factory=dict)
+    """For each kind of server, returns the folder of its data; nothing if the manifests do not name it."""
     images: tuple[str, ...] = ()
     """Patterns for its images. A workload with such an image counts as not read unless it is recognized as a server."""
 
@@ -181,7 +186,7 @@ class ChartRule:
         still_there = _distinct(violation.why for violation in violations if _without_place(violation.why) in known)
         result = self._result(new, yielded, locate)
         if still_there and result.status == PASS:  # the rule does not hold, but it must not fail the upgrade
-            return replace(result, status=OFF, why=f"the earlier version breaks it too: {'; '.join(still_there)}")
+            return replace(result, status=OFF, was_broken_before=True, why="; ".join(still_there))
         notes = tuple(f"a finding that the earlier version has too ({why})" for why in still_there)
         return replace(result, unexamined=result.unexamined + notes)
 

@@ -28,7 +28,7 @@ from chaosblink.conformance.charts.rules import (
     chart_rule,
 )
 from chaosblink.conformance.charts.start_rules import is_installed_after_hook
-from chaosblink.products.identity.chart_settings import hidden_source, settings_of
+from chaosblink.products.identity.chart_settings import database_name, hidden_source, settings_of
 from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_START
 
 _DATABASE = re.compile(
@@ -67,7 +67,11 @@ def repairs_for(workload: Workload) -> dict[str, HelmValues]:
     return {"chart-budgets": {"pdb": {"enabled": True, "minAvailable": 1}}, "identity-replicas": two | apart}
 
 
-CHART_SUPPORT = ChartSupport(repairs=repairs_for, lasting_secrets={"identity": "(ZITADEL_)?MASTERKEY"})
+CHART_SUPPORT = ChartSupport(
+    repairs=repairs_for,
+    lasting_secrets={"identity": lambda server: server.values_named("(ZITADEL_)?MASTERKEY")},
+    lasting_names={"identity": database_name},
+)
 
 
 @chart_rule(

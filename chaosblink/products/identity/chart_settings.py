@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from chaosblink.conformance.charts.container_settings import Value
 from chaosblink.conformance.charts.objects import as_text, flattened
 from chaosblink.conformance.charts.release import Container
 from chaosblink.system.text_files import FileError
@@ -33,3 +34,11 @@ def hidden_source(zitadel: Container) -> str:
         if file.text is None:
             return file.origin
     return "another container" if "/vault/secrets" in " ".join(zitadel.command_line) else ""
+
+
+def database_name(zitadel: Container) -> dict[str, Value]:
+    """Return the name of its database by that database's host. On another host, the data may have another name."""
+    settings = settings_of(zitadel)
+    host = settings.get("ZITADEL_DATABASE_POSTGRES_HOST")
+    name = settings.get("ZITADEL_DATABASE_POSTGRES_DATABASE", "unknown" if hidden_source(zitadel) else "zitadel")
+    return {host: Value(name, "the setting `Database.Postgres.Database`")} if host and name != "unknown" else {}

@@ -31,10 +31,9 @@ from chaosblink.conformance.charts.rules import (
     pod_count,
     workload_names,
 )
-from chaosblink.conformance.charts.upgrade.versions import Upgrade, claims_of
-from chaosblink.products.postgresql import chart_cnpg
+from chaosblink.conformance.charts.upgrade.versions import Upgrade, share_a_claim
+from chaosblink.products.postgresql import chart_cnpg, chart_upgrade
 from chaosblink.products.postgresql.chart_repairs import commits_alone_if_needed, is_bitnami_repmgr, repairs_for
-from chaosblink.products.postgresql.chart_upgrade import check_major_version
 from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_UPGRADE
 
 KILL_EXPERIMENT, ISOLATE_EXPERIMENT = "postgresql-primary-kill", "postgresql-primary-isolate"
@@ -49,7 +48,9 @@ CHART_SUPPORT = ChartSupport(
     address_patterns={"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
     repairs=repairs_for,
     objects_of_operator=chart_cnpg.objects_of_operator,
-    lasting_secrets={"postgresql": r"(POSTGRES(QL)?|PATRONI|REPMGR)(_POSTGRES|_SUPERUSER|_REPLICATION)?_PASSWORD"},
+    lasting_secrets={"postgresql": chart_upgrade.passwords},
+    lasting_names={"postgresql": chart_upgrade.names},
+    data_folders={"postgresql": chart_upgrade.data_folder},
     images=("postgres(ql)?", "postgis", "pgvector", "timescaledb(-ha)?"),
 )
 
@@ -307,7 +308,20 @@ def _is_standalone_pooler(workload: Workload) -> bool:
     usual_key="image.tag",
 )
 def major(upgrade: Upgrade) -> ChartFindings:
-    for old in upgrade.before.servers_of_kind("postgresql"):
-        new = upgrade.successor(old)
-        if new and claims_of(old.workload) & claims_of(new.workload):
-            yield check_major_version(old, new)
+    for old, new in upgrade.kept_servers("postgresql"):
+        if share_a_claim(old, new):
+            yield chart_upgrade.check_major_version(old, new)
+
+
+@chart_rule(
+    "postgresql-owner",
+    WILL_IT_UPGRADE,
+    "PostgreSQL keeps running as the owner of its data",
+    effect="PostgreSQL does not start on a folder that belongs to another user",
+    fix="keep the earlier `runAsUser`, or add an init container that runs `chown -R` on the data",
+    settings=("runAsUser:",),
+)
+def owner(upgrade: Upgrade) -> ChartFindings:
+    for old, new in upgrade.kept_servers("postgresql"):
+        if share_a_claim(old, new):
+            yield chart_upgrade.check_owner(old, new)

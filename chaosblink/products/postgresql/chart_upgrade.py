@@ -1,4 +1,4 @@
-"""Checks whether a chart's upgrade starts another major version of PostgreSQL on old data, for `postgresql-major`.
+"""Reads what PostgreSQL's data depends on, for the chart rules about upgrades: its version, folder, owner and accounts.
 
 A server's `workload` has a `custom_resource` if it stands for the pods of a CloudNativePG `Cluster`.
 """
@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import re
 
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts.container_settings import Value
 from chaosblink.conformance.charts.objects import text_at
 from chaosblink.conformance.charts.release import Container
 from chaosblink.conformance.charts.rules import HOLDS, Undecided, Violation
@@ -15,6 +17,10 @@ _MAJOR_IN_IMAGE = (
     re.compile(r"(?:[:-]pg|spilo-)(\d\d)\b"),  # timescaledb:2.17-pg16, spilo-16:3.2
     re.compile(r"(?:postgres|postgis|pgautoupgrade)[\w-]*:(9\.\d|[1-9]\d)(?!\d)"),  # postgresql-repmgr:16.4.0
 )
+_PREFIX = "(POSTGRES(QL)?|PATRONI|REPMGR)(_POSTGRES|_SUPERUSER|_REPLICATION|_REWIND)?"
+"""How the variables begin from which the usual images create users and databases at their first start."""
+_DATA_DIR = re.compile(r"""\bdata_dir(?:ectory)?["']? *[:=] *["']?(/[^\s"',}]*)""")
+"""The data's folder in the configuration of Patroni or PostgreSQL."""
 
 
 def check_major_version(old: Container, new: Container) -> Violation | Undecided | None:
@@ -46,3 +52,57 @@ def _image(server: Container) -> str:
 def _major(server: Container) -> str:
     matches = (pattern.search(_image(server)) for pattern in _MAJOR_IN_IMAGE)
     return next((match[1] for match in matches if match), "")
+
+
+def data_folder(server: Container) -> str:
+    """Return the folder of a server's data; nothing if the manifests do not name it."""
+    in_files = [folder for text in server.file_texts.values() for folder in _DATA_DIR.findall(_without_comments(text))]
+    named = [server.variable("PATRONI_POSTGRESQL_DATA_DIR"), *in_files, server.variable("PGDATA|POSTGRESQL_DATA_DIR")]
+    # Since PostgreSQL 18, the official image has a folder for each major version.
+    if server.image == "postgres" and not server.spec.get("command") and 0 < float(_major(server) or 0) < 18:
+        named.append("/var/lib/postgresql/data")
+    return next(filter(None, named), "")
+
+
+def _without_comments(text: str) -> str:
+    return re.sub("#.*", "", text)
+
+
+def passwords(server: Container) -> dict[str, Value]:
+    """Return the passwords that a server stores at its first start."""
+    return _set_up_once(server, "_PASS(WORD)?")
+
+
+def names(server: Container) -> dict[str, Value]:
+    """Return the names of the users and databases that a server creates at its first start."""
+    return _set_up_once(server, "_(USER(NAME)?|DB(_?NAME)?|DATABASE)")
+
+
+def _set_up_once(server: Container, ending: str) -> dict[str, Value]:
+    """Return the variables with an ending that the image uses, or a script that only creates users and databases."""
+    if server.workload.replicas == 1 and not server.has_persistent_volume():  # each start is a first one
+        return {}
+    scripts = [
+        text
+        for text in server.file_texts.values()
+        if re.search("(?i)create (user|role|database)", text) and not re.search("(?i)alter (user|role)", text)
+    ]
+    words = set(re.findall(r"\w+", "\n".join(scripts)))
+    in_scripts = {name: value for name, value in server.values_named(rf"\w+{ending}").items() if name in words}
+    return server.values_named(_PREFIX + ending) | in_scripts
+
+
+def check_owner(old: Container, new: Container) -> Violation | Unexamined | None:
+    """Compare the users of two versions of a server that share a volume. `fsGroup` changes only the files' group."""
+    earlier, later = _user(old), _user(new)
+    # The images' start scripts give the files to the server's user if they run as root.
+    if earlier == later or later == "0" or any("chown" in one.searchable_text for one in new.workload.all_containers):
+        return HOLDS
+    if earlier in ("", "0") or not later:
+        return Unexamined(f"whether {new}, whose `runAsUser` changes, still runs as the owner of its data")
+    return Violation(f"{new} now runs as the user {later}, but its data belongs to {earlier}")
+
+
+def _user(server: Container) -> str:
+    of_pod = text_at(server.workload.spec, "securityContext", "runAsUser")
+    return text_at(server.spec, "securityContext", "runAsUser") or of_pod

@@ -32,10 +32,12 @@ from chaosblink.conformance.charts.rules import (
     pod_count,
     workload_names,
 )
+from chaosblink.conformance.charts.upgrade.versions import Upgrade
+from chaosblink.products.redis import chart_upgrade
 from chaosblink.products.redis.chart_proxy import check_proxy_logins
 from chaosblink.products.redis.chart_repairs import repairs_for
 from chaosblink.products.redis.chart_settings import bitnami_password, is_redis_cluster, setting, starts_as_replica
-from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER
+from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_UPGRADE
 
 KILL_EXPERIMENT, ISOLATE_EXPERIMENT = "redis-master-kill", "redis-master-isolate"
 """The experiments that would prove a violation on a real cluster."""
@@ -49,6 +51,8 @@ CHART_SUPPORT = ChartSupport(
     address_patterns={"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"},
     repairs=repairs_for,
     need_a_majority=("sentinel",),
+    lasting_secrets={"redis": chart_upgrade.passwords},
+    data_folders={"redis": chart_upgrade.data_folder},
     images=("redis(-stack(-server)?)?", "valkey", "keydb"),
 )
 
@@ -316,3 +320,16 @@ def service(release: ChartRelease) -> ChartFindings:
         ) or any(_USES_SENTINELS.search(container.searchable_text) for container in workload.containers)
         is_sentinel = any(container.server_kind == "sentinel" for container in workload.containers)
         yield HOLDS if asks_sentinels or is_sentinel else violation
+
+
+@chart_rule(
+    "redis-format",
+    WILL_IT_UPGRADE,
+    "The new Redis can read the data of the old one",
+    effect="a replaced server can load neither its own file nor a copy from the old master",
+    fix="keep the version, or move the keys to new, empty servers",
+    usual_key="image.tag",
+)
+def data_format(upgrade: Upgrade) -> ChartFindings:
+    for old, new in upgrade.kept_servers("redis"):
+        yield chart_upgrade.check_format(old, new)

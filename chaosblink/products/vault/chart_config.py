@@ -124,10 +124,16 @@ def states_failing_probe(server: Container, probe: str) -> list[str]:
     return [state for state, parameter in parameters.items() if not re.search(f"[?&]{parameter}", path)]
 
 
-def has_seal(server: Container) -> bool:
-    """Return whether a server unseals itself."""
-    is_written = any(kind != "shamir" and not is_on(one, "disabled") for kind, one in config_blocks(server, "seal"))
-    return is_written or bool(server.variable("(VAULT|BAO)_SEAL_TYPE"))
+def data_folder(server: Container) -> str:
+    """Return the `path` of a storage on the server's own disk; nothing for any other."""
+    path = server.variable("(VAULT|BAO)_RAFT_PATH") or text_at(storage_of(server)[1], "path")
+    return path if path.startswith("/") else ""
+
+
+def seals_of(server: Container) -> set[str]:
+    """Return the types of the seals with which a server unseals itself; none if it needs Shamir's keys."""
+    written = {kind for kind, one in config_blocks(server, "seal") if not is_on(one, "disabled")}
+    return (written | {server.variable("(VAULT|BAO)_SEAL_TYPE")}) - {"shamir", ""}
 
 
 def vault_servers(release: ChartRelease) -> Iterator[tuple[Container, Undecided | None]]:

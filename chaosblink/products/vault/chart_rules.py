@@ -29,13 +29,16 @@ from chaosblink.conformance.charts.rules import (
     chart_rule,
     whole_name_pattern,
 )
+from chaosblink.conformance.charts.upgrade.versions import Upgrade
+from chaosblink.products.vault import chart_upgrade
 from chaosblink.products.vault.chart_config import (
     config_blocks,
     config_texts,
-    has_seal,
+    data_folder,
     is_on,
     listeners_of,
     parse_config,
+    seals_of,
     states_failing_probe,
     storage_of,
     vault_servers,
@@ -48,7 +51,7 @@ from chaosblink.products.vault.chart_raft import (
     why_join_fails,
 )
 from chaosblink.products.vault.chart_repairs import LENIENT_HEALTH_PATH, repairs_for
-from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_START
+from chaosblink.recording.chart_results import WILL_IT_FAIL_OVER, WILL_IT_START, WILL_IT_UPGRADE
 
 KILL_EXPERIMENT = "vault-leader-kill"
 """The experiment that would prove a violation on a real cluster."""
@@ -69,6 +72,7 @@ CHART_SUPPORT = ChartSupport(
     repairs=repairs_for,
     peer_ports={"vault": (8200, 8201)},
     need_a_majority=("vault",),
+    data_folders={"vault": data_folder},
 )
 
 
@@ -135,7 +139,7 @@ def _check_listeners(server: Container) -> ChartFindings:
 
 def _check_liveness_probe(release: ChartRelease, server: Container) -> ChartFindings:
     states = states_failing_probe(server, "livenessProbe")
-    if has_seal(server):  # then a restart unseals the server
+    if seals_of(server):  # then a restart unseals the server
         states = [state for state in states if state != "sealed"]
     if states:
         yield Violation(
@@ -281,7 +285,7 @@ def auto_unseal(release: ChartRelease) -> ChartFindings:
         re.search("operator unseal|sys/unseal|bank-vaults|unsealer", container.searchable_text) for container in helpers
     )
     for server, undecided in vault_servers(release):
-        if has_seal(server) or has_unsealer or "operator unseal" in str(mapping_at(server.spec, "lifecycle")):
+        if seals_of(server) or has_unsealer or "operator unseal" in str(mapping_at(server.spec, "lifecycle")):
             yield HOLDS
         elif undecided or server.unseen_settings:
             yield undecided or Undecided(f"{server.unseen_settings} may hold a seal for {server}")
@@ -373,3 +377,32 @@ def injector(release: ChartRelease) -> ChartFindings:
                 policy = text_at(hook, "failurePolicy") or "Fail"
                 why = f"{workload} has one pod, and its webhook has `failurePolicy: {policy}`"
                 yield Violation(why, values=release.repair_values(workload, "vault-injector"))
+
+
+@chart_rule(
+    "vault-migration",
+    WILL_IT_UPGRADE,
+    "Vault keeps the type of its storage and of its seal",
+    effect="a restarted server comes up empty on another storage, and stays sealed with another seal",
+    fix="keep the earlier block; if you migrate by hand, turn this rule off for that release",
+    settings=(_CONFIG,),
+)
+def migration(upgrade: Upgrade) -> ChartFindings:
+    for old, new in upgrade.kept_servers("vault"):
+        yield from chart_upgrade.check_storage_and_seal(upgrade, old, new)
+
+
+@chart_rule(
+    "vault-voters",
+    WILL_IT_UPGRADE,
+    "A majority of Raft's voters remains",
+    effect="Raft still counts the removed servers, so it has no leader and Vault is down",
+    fix="first remove those servers with `vault operator raft remove-peer`, and turn this rule off for that release",
+    settings=(REPLICAS_PATTERN,),
+)
+def voters(upgrade: Upgrade) -> ChartFindings:
+    for old, new in upgrade.kept_servers("vault"):
+        if storage_of(old)[0] == storage_of(new)[0] == "raft":
+            earlier, later = old.workload.replicas, new.workload.replicas
+            why = f"{new} shrinks from {earlier} servers to {later}"
+            yield Violation(why) if 0 < later <= earlier // 2 else HOLDS

@@ -16,6 +16,8 @@ KEPT = '{{ with (lookup "v1" "Secret" $.Release.Namespace (print "ke" "ys")).dat
 LOOKED_UP = {KEY: KEPT + " {{- else }}{{ randAlphaNum 32 }}{{ end }}"}
 NEW_LOGIN = {"zitadel:4": "zitadel:5"}
 ORDINARY_JOB = {", annotations: {helm.sh/hook: post-install}": ""}
+WITHOUT_KEYS = {"{apiVersion: v1, kind: Secret, metadata: {name: keys}": "# "}
+OLD_API = {"policy/v1,": "policy/v1beta1,"}
 
 
 def added(manifest: str) -> Changes:
@@ -37,8 +39,55 @@ def strategy(text: str) -> Changes:
 
 
 def db_password(text: str) -> Changes:
+    return db_variable("PATRONI_SUPERUSER_PASSWORD", text)
+
+
+def db_variable(name: str, text: str) -> Changes:
     port = "ports: [{containerPort: 5432}]"
-    return {port: f"{port}\n          env: [{{name: PATRONI_SUPERUSER_PASSWORD, value: {text}}}]"}
+    return {port: f"{port}\n          env: [{{name: {name}, value: {text}}}]"}
+
+
+def db_pod(line: str) -> Changes:
+    spread = "topologySpreadConstraints: [{labelSelector: {}, topologyKey: db}]"
+    return {spread: f"{spread}\n      {line}"}
+
+
+def db_user(number: int, more: str = "") -> Changes:
+    return db_pod(f"securityContext: {{runAsUser: {number}}}\n      {more}")
+
+
+def db_script(sql: str) -> Changes:
+    return {"  patroni.yml:": f"  first.sh: psql -c \"{sql} app PASSWORD '$APP_PASSWORD'\"\n  patroni.yml:"}
+
+
+def data_dir(folder: str) -> Changes:
+    return {'"bootstrap: {dcs': f'"postgresql: {{data_dir: {folder}}}\\nbootstrap: {{dcs'}
+
+
+def db_mount(fields: str) -> Changes:
+    return {"{name: pgdata, mountPath: /data}": f"{{name: pgdata, {fields}}}"}
+
+
+def init_script(command: str) -> str:
+    return f"initContainers: [{{name: init, image: example.test/shell:1, command: [sh, -c, '{command}']}}]"
+
+
+def redis(image: str) -> Changes:
+    return {"valkey:8\n          ports": f"{image}\n          ports"}
+
+
+def login_database(name: str) -> Changes:
+    return {
+        "- {name: MAIL": f"- {{name: ZITADEL_DATABASE_POSTGRES_DATABASE, value: {name}}}\n            - {{name: MAIL"
+    }
+
+
+def keys_annotated(annotations: str) -> Changes:
+    return {"{name: keys},": f"{{name: keys, annotations: {{{annotations}}}}},"}
+
+
+def job_living(seconds: int) -> Changes:
+    return ORDINARY_JOB | {"spec: {template: {spec:": f"spec: {{ttlSecondsAfterFinished: {seconds}, template: {{spec:"}
 
 
 def chart(folder: Path, changes: Changes) -> Path:
@@ -68,7 +117,7 @@ HARMFUL: list[tuple[str, str, Changes, Changes]] = [
     ("upgrade-volumes", "claim pgdata-db-0 of StatefulSet db", {}, {"{name: db}\nspec": "{name: pg}\nspec"}),
     ("upgrade-volumes", "deletes the PersistentVolumeClaim a", claim("a", "1Gi"), claim("b", "1Gi")),
     ("upgrade-fields", "requests.storage", claim("a", "1Gi"), claim("a", "1G")),
-    ("upgrade-fields", "volumeClaimTemplates", {}, {CLAIM: "{metadata: {name: pgdata, labels: {chart: two}}}"}),
+    ("upgrade-fields", "Templates` in `metadata.labels`", {}, {CLAIM: "{metadata: {name: pgdata, labels: {a: b}}}"}),
     (
         "upgrade-fields",
         "login changes `spec.selector`",
@@ -91,6 +140,37 @@ HARMFUL: list[tuple[str, str, Changes, Changes]] = [
     ("postgresql-major", "Cluster pg goes", cnpg("pg", "16.4"), cnpg("pg", "17.2")),
     ("upgrade-volumes", "of Cluster pg", cnpg("pg", "16.4"), cnpg("renamed", "16.4")),
     ("vault-quorum", "two voters", {"3 # Sentinel": "2"}, {"3 # Sentinel": "2", "3 # Vault": "2"}),
+    ("upgrade-data", "now looks in /pg of the volume pgdata", {}, db_mount("mountPath: /data, subPath: pg")),
+    ("upgrade-data", "in /a of the volume", db_variable("PGDATA", "/data/a"), db_variable("PGDATA", "/data/b")),
+    ("upgrade-data", "outside its volumes", data_dir("/data/a"), data_dir("/tmp/a")),
+    ("upgrade-data", "vault has its data in /raft", {}, {"/data/raft": "/data"}),
+    ("upgrade-data", "cache has its data", {"appendonly yes": "dir /data"}, {"appendonly yes": "dir /data/new"}),
+    ("upgrade-deletions", "Helm deletes the Secret keys, which", {}, WITHOUT_KEYS),
+    ("upgrade-deletions", "the ServiceAccount login", {}, {"- {apiVersion: v1, kind: ServiceAccount": "# "}),
+    (
+        "upgrade-secrets",
+        "APP_PASSWORD changes",
+        db_script("CREATE USER") | db_variable("APP_PASSWORD", "canary1"),
+        db_script("CREATE USER") | db_variable("APP_PASSWORD", "canary2"),
+    ),
+    (
+        "upgrade-secrets",
+        "the key redis of the Secret keys changes",
+        {},
+        {"redis: a": "redis: b", "value: a}": "value: b}"},
+    ),
+    ("upgrade-names", "POSTGRES_DB", db_variable("POSTGRES_DB", "canary1"), db_variable("POSTGRES_DB", "canary2")),
+    ("upgrade-names", "Database.Postgres.Database", {}, login_database("other")),
+    ("upgrade-ownership", "Secret keys was a hook", keys_annotated("helm.sh/hook: pre-install"), {}),
+    ("upgrade-apis", "which Kubernetes 1.25 removed", {}, OLD_API),
+    ("upgrade-fields", "stays for 720 hours", job_living(2592000), job_living(2592000) | {"app:1": "app:2"}),
+    ("redis-format", "RDB format 12", redis("redis:7.4.2-alpine"), redis("redis:7.2.8-alpine")),
+    ("redis-format", "to valkey:9.0", redis("redis:8.0"), redis("valkey:9.0")),
+    ("vault-migration", "from awskms to transit", {}, {'"awskms"': '"transit"'}),
+    ("vault-migration", "from shamir to awskms", {'seal "awskms"': "# "}, {}),
+    ("vault-migration", "from file to raft", {'storage "raft"': 'storage "file"'}, {}),
+    ("vault-voters", "from 7 servers to 3", {"3 # Vault": "7"}, {}),
+    ("postgresql-owner", "user 1001, but its data belongs to 999", db_user(999), db_user(1001)),
 ]
 NAMED_BY_REVISION = ORDINARY_JOB | {"name: migrate": "name: 'migrate-{{ .Release.Revision }}'"}
 INSTALLED_ONCE = RANDOM | {"{name: keys},": "{name: keys, annotations: {helm.sh/hook: pre-install}},"}
@@ -103,6 +183,23 @@ HARMLESS: list[tuple[Changes, Changes]] = [
     ({}, strategy("{type: Recreate}")),
     (NAMED_BY_REVISION, NAMED_BY_REVISION | {"app:1": "app:2"}),
     ({"3 # Vault": "2"}, {"3 # Vault": "2"}),
+    (data_dir("/data/pg"), data_dir("/var/db/") | db_mount("mountPath: /var/db, subPath: pg")),
+    ({}, {"appendonly yes": "dir /data"} | login_database("zitadel")),
+    (keys_annotated("helm.sh/resource-policy: keep"), WITHOUT_KEYS),
+    (db_variable("BACKUP_PASSWORD", "a"), db_variable("BACKUP_PASSWORD", "b")),
+    (
+        db_script("CREATE USER app; ALTER USER") | db_variable("APP_PASSWORD", "a"),
+        db_script("CREATE USER app; ALTER USER") | db_variable("APP_PASSWORD", "b"),
+    ),
+    ({"post-install}": "post-install, helm.sh/hook-delete-policy: hook-succeeded}"}, ORDINARY_JOB | {"app:1": "app:2"}),
+    (OLD_API, OLD_API),
+    ({}, {"policy/v1,": 'policy/v1{{ if .Capabilities.APIVersions.Has "policy/v1beta1" }}beta1{{ end }},'}),
+    (job_living(600), job_living(600) | {"app:1": "app:2"}),
+    (redis("redis:8.2.1"), redis("redis:7.4.2")),
+    (redis("redis:7.4.2"), redis("redis:7-alpine")),
+    (redis("redis:7.2.8"), redis("valkey:9.0")),
+    ({"3 # Vault": "5"}, {}),
+    (db_user(999), db_user(1001, init_script("chown -R 1001 /data"))),
 ]
 
 
@@ -125,12 +222,38 @@ def test_a_harmless_upgrade_is_clean(upgrade, before: Changes, after: Changes) -
     ("before", "after"),
     [
         ({}, {"4-pg16": "5"}),
+        ({}, data_dir("/data/pg")),
+        (data_dir("/data/a"), data_dir("/data/b") | db_pod(init_script("mv /data/a /data/b"))),
+        (
+            {},
+            WITHOUT_KEYS | added("{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {name: keys}}"),
+        ),
         ({}, {"{name: keys, key: master}": "{name: outside, key: master}"}),
         (claim("a", "1Gi"), claim("a", "1Gi") | {"spec: {resources": "spec: {storageClassName: fast, resources"}),
     ],
 )
 def test_a_change_that_cannot_be_judged_does_not_pass(upgrade, before: Changes, after: Changes) -> None:
     assert upgrade(before, after).stored["verdict"] == "INCONCLUSIVE"
+
+
+def test_a_clean_answer_names_what_it_does_not_see_and_points_to_the_run(upgrade) -> None:
+    answer = upgrade({}, {"name: vault-active}": "name: vault-leader}"})
+    assert answer.code == 0
+    assert "whether a client still uses the Service vault-active, which Helm deletes" in answer.stored["not_examined"]
+    assert "does not see clients outside the chart" in answer.stored["answer"]
+    assert "only a run can say yes" in answer.text
+
+
+def test_a_single_server_that_stays_single_passes_and_is_not_called_turned_off(ask, tmp_path: Path) -> None:
+    single = chart(tmp_path / "single", {})
+    pod = "{spec: {containers: [{name: cache, image: 'valkey:8', ports: [{containerPort: 6379}]}]}}"
+    manifest = f"{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: cache}}, spec: {{template: {pod} }} }}"
+    (single / "templates/all.yaml").write_text(manifest)
+    answer = ask("--chart", single, "--upgrade-from", single)
+    assert answer.code == 0
+    for text in (answer.text, (answer.folder / "index.html").read_text()):
+        assert "Already broken before the upgrade" in text
+        assert "turned off" not in text.lower()
 
 
 def test_one_finding_can_be_accepted(upgrade, tmp_path: Path) -> None:

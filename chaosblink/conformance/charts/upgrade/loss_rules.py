@@ -1,4 +1,4 @@
-"""The chart rules that predict what an upgrade loses: secrets, hooks, volumes, or the service during the rollout.
+"""The chart rules that predict what an upgrade loses: secrets, needed objects, volumes, or the service.
 
 Each rule compares the objects `before` an upgrade with those `after` it. It yields `HOLDS` (None) for a thing that it
 has examined, a `Violation` for a problem, and `Undecided` if the manifests do not tell. A violation's `settings` are
@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts.container_settings import Value
 from chaosblink.conformance.charts.leaders import has_peers
-from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, text_at
+from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, mappings_at, text_at
 from chaosblink.conformance.charts.references import SECRET, content_of
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
@@ -57,10 +57,13 @@ def secrets(upgrade: Upgrade) -> ChartFindings:
         if new.origin in regenerated or (old.text is not None and old.text == new.text):
             continue
         if old.text is not None and new.text is not None:
-            fix = "keep the earlier value; a password must first be changed in the server itself"
-            yield Violation(f"{new.origin} changes, but {server} has set up its data with the earlier one", fix)
-        elif old != new:
-            yield Undecided(f"{server} took a secret from {old.origin}, and {new.origin} may hold another")
+            change = f"{new.origin} changes" if old.origin == new.origin else f"{new.origin} differs from {old.origin}"
+            fix = "keep the earlier value; a password must first be changed in the running servers"
+            yield Violation(f"{change}, but {server} was set up with the earlier value", fix)
+        elif old.origin != new.origin:
+            yield Undecided(f"{server} now reads {new.origin}, which must have the same value as {old.origin}")
+        elif new.text is not None:
+            yield Undecided(f"the chart now sets {new.origin}, which must keep the value that {server} was set up with")
 
 
 def _regenerated_keys(upgrade: Upgrade) -> Iterator[tuple[Object, str]]:
@@ -77,23 +80,61 @@ def _regenerated_keys(upgrade: Upgrade) -> Iterator[tuple[Object, str]]:
 
 
 def _lasting_secrets(upgrade: Upgrade) -> Iterator[tuple[Container, Value, Value]]:
-    """Yield a server with the old and the new value of each secret with which it has set up its data."""
-    patterns = {kind: names for product in upgrade.after.products for kind, names in product.lasting_secrets.items()}
-    for old in upgrade.before.servers:
-        if old.server_kind in patterns and (new := upgrade.successor(old)):
-            earlier, later = (_secrets_of(server, patterns[old.server_kind]) for server in (old, new))
+    """Yield a server with the old and the new value of each secret that its data or its peers depend on."""
+    readers = {kind: read for product in upgrade.after.products for kind, read in product.lasting_secrets.items()}
+    for old, new in upgrade.kept_servers():
+        if read := readers.get(old.server_kind):
+            earlier, later = read(old), read(new)
             yield from ((new, earlier[name], later[name]) for name in earlier if name in later)
 
 
-def _secrets_of(server: Container, pattern: str) -> dict[str, Value]:
-    """Return the variables whose names match. For `NAME_FILE`, the result has the content of that file as `NAME`."""
-    found = {}
-    for variable, value in server.variables.items():
-        name = variable.removesuffix("_FILE")
-        if re.fullmatch(pattern, name):
-            path = value.text or ""
-            found[name] = value if name == variable else server.files.get(path, Value(None, f"the file {path}"))
-    return found
+@chart_rule(
+    "upgrade-deletions",
+    WILL_IT_UPGRADE,
+    "The upgrade deletes nothing that the new pods still need",
+    effect="a pod without its object does not start again, and a client without its Service cannot connect",
+    fix="keep the object, or first release a version that gives it `helm.sh/resource-policy: keep`",
+)
+def deletions(upgrade: Upgrade) -> ChartFindings:
+    users = _users_of_objects(upgrade)
+    now_hooks = {(hook.kind, hook.name) for hook in upgrade.skipped_hooks}
+    for old in upgrade.deleted_objects():
+        if old.kind == "PersistentVolumeClaim" or (old.kind, old.name) in now_hooks:  # the next two rules report these
+            continue
+        if user := users.get((old.kind, old.namespace, old.name)):
+            why = f"Helm deletes the {old}, which {user} still needs"
+            maker = _possible_maker(upgrade, old)
+            yield Undecided(f"{why}; {maker} may make it again") if maker else Violation(why, at_fault=user.object)
+        elif old.kind == "Service":
+            yield Unexamined(f"whether a client still uses the {old}, which Helm deletes")
+    for old, new in upgrade.kept_objects():
+        for port in sorted(_ports(old) - _ports(new)) if new.kind == "Service" else ():
+            yield Unexamined(f"whether a client still uses the port {port}, which the {new} loses")
+
+
+def _users_of_objects(upgrade: Upgrade) -> dict[tuple[str, str, str], Workload]:
+    """Return one new workload for each object that is needed, by the object's kind, namespace and name."""
+    users = {}
+    for workload, addresses in upgrade.after.addresses.items():
+        users |= {(kind, workload.namespace, name): workload for kind, name, _ in workload.references()}
+        users |= {("Service", one.namespace, one.service): workload for one in addresses if one.is_alone}
+    return users
+
+
+def _possible_maker(upgrade: Upgrade, deleted: Object) -> Object | None:
+    """Return a custom resource that names a deleted object, or a Job that may create it with kubectl."""
+    name = whole_name_pattern(deleted.name)
+    for resource in upgrade.after.custom_resources:
+        if resource.name == deleted.name or re.search(name, str(resource.spec)):
+            return resource
+    for job in (workload for workload in upgrade.after.workloads if workload.is_job):
+        if any("kubectl" in one.searchable_text and re.search(name, one.searchable_text) for one in job.containers):
+            return job.object
+    return None
+
+
+def _ports(service: Object) -> set[int]:
+    return {int_at(port, "port") for port in mappings_at(service.spec, "ports")}
 
 
 @chart_rule(
@@ -122,10 +163,8 @@ def hooks(upgrade: Upgrade) -> ChartFindings:
     fix="keep the earlier names of the claim, its template and its StatefulSet, or move the data first",
 )
 def volumes(upgrade: Upgrade) -> ChartFindings:
-    for old in upgrade.before.objects:
-        is_deleted = not old.hooks and not upgrade.after.find(old.kind, old.namespace, old.name)
-        is_protected = old.annotations.get("helm.sh/resource-policy") == "keep"
-        if old.kind in ("PersistentVolumeClaim", "Namespace") and is_deleted and not is_protected:
+    for old in upgrade.deleted_objects():
+        if old.kind in ("PersistentVolumeClaim", "Namespace"):
             fix = "keep its name, or first release a version that gives it `helm.sh/resource-policy: keep`"
             yield Violation(f"Helm deletes the {old}, which the chart no longer has", fix)
     still_used = {claim for workload in upgrade.after.workloads for claim in claims_of(workload)}
@@ -144,12 +183,11 @@ def volumes(upgrade: Upgrade) -> ChartFindings:
     settings=("Recreate|maxUnavailable:",),
 )
 def rollout(upgrade: Upgrade) -> ChartFindings:
-    for old in upgrade.before.servers:
-        new = upgrade.successor(old)
+    for old, new in upgrade.kept_servers():
         # A StatefulSet replaces one pod at a time, and a store's only server cannot run beside its successor.
         is_a_store = has_peers(old.server_kind)
         least_pods = 2 if is_a_store else 1
-        if new and old.workload.object.kind == "Deployment" and old.workload.replicas >= least_pods:
+        if old.workload.object.kind == "Deployment" and old.workload.replicas >= least_pods:
             yield _check_replacement(old.workload, new)
 
 

@@ -1,6 +1,6 @@
-"""The chart rule that finds changes which Kubernetes refuses, because a field is immutable.
+"""The chart rules that predict what Helm or Kubernetes refuses in an upgrade.
 
-It yields `HOLDS` (None) for each object that both versions have, and a `Violation` for each such change. A violation's
+Each yields `HOLDS` (None) for a thing that it has examined, and a `Violation` for each refused change. A violation's
 `settings` are patterns that locate its cause in the chart.
 """
 
@@ -11,7 +11,9 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import Any
 
-from chaosblink.conformance.charts.objects import Object, mapping_at, text_at
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts.built_in_kinds import REMOVED_IN
+from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, text_at
 from chaosblink.conformance.charts.references import content_of
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, Undecided, Violation, chart_rule
 from chaosblink.conformance.charts.upgrade.versions import Upgrade
@@ -43,6 +45,10 @@ _DEFAULTS = {
     "kind": "PersistentVolumeClaim",
 }
 """Writing one of these is the same as leaving the field out."""
+_SHORT_LIFE_S = 24 * 3600
+"""A finished Job whose time to live is at most this long is taken to be gone before the next upgrade."""
+_MOST_PARTS = 3
+"""How many changed parts of one field a finding names."""
 
 
 @chart_rule(
@@ -54,16 +60,35 @@ _DEFAULTS = {
 )
 def fields(upgrade: Upgrade) -> ChartFindings:
     for old, new in upgrade.kept_objects():
-        # Helm deletes a hook before it makes it again, and Kubernetes deletes a finished Job that has a time to live.
-        if new.hooks or "ttlSecondsAfterFinished" in old.spec:
+        if new.hooks or _is_gone(old):  # Helm deletes a hook before it makes it again
             continue
         yield HOLDS
-        for field in _changed_fields(old, new):
+        for field, parts in _changed_fields(old, new):
             name = field.rpartition(".")[2]
             if name == "storageClassName" and name not in old.spec:  # the cluster has filled in its default
                 yield Undecided(f"{new} names a storage class, which must be the default one that it has got")
                 continue
-            yield Violation(f"{new} changes `{field}`", _fix_for(new, name), at_fault=new, settings=(rf"\b{name}:",))
+            why = f"{new} changes `{field}`"
+            if parts:
+                why += f" in {', '.join(f'`{part}`' for part in parts[:_MOST_PARTS])}"
+            if life_s := int_at(old.spec, "ttlSecondsAfterFinished"):
+                why += f", and the earlier Job stays for {life_s // 3600} hours after its end"
+            yield Violation(why, _fix_for(new, name), at_fault=new, settings=(rf"\b{name}:",))
+        if _keeps_default_rolling_update(old, new):
+            yield Unexamined(f"whether {new} can change to `Recreate`, which fails with Helm 4's server-side apply")
+
+
+def _is_gone(old: Object) -> bool:
+    """Return whether an object of the earlier version was deleted after it had done its work."""
+    if old.hooks and "hook-succeeded" in old.annotations.get("helm.sh/hook-delete-policy", ""):
+        return True
+    return "ttlSecondsAfterFinished" in old.spec and int_at(old.spec, "ttlSecondsAfterFinished") <= _SHORT_LIFE_S
+
+
+def _keeps_default_rolling_update(old: Object, new: Object) -> bool:
+    """Return whether a Deployment turns to `Recreate` while it has a `rollingUpdate` that Kubernetes has filled in."""
+    earlier, later = (text_at(one.spec, "strategy", "type") for one in (old, new))
+    return later == "Recreate" and earlier != later and not mapping_at(old.spec, "strategy", "rollingUpdate")
 
 
 def _fix_for(resource: Object, field_name: str) -> str:
@@ -77,20 +102,34 @@ def _fix_for(resource: Object, field_name: str) -> str:
     return ""
 
 
-def _changed_fields(old: Object, new: Object) -> Iterator[str]:
+def _changed_fields(old: Object, new: Object) -> Iterator[tuple[str, list[str]]]:
+    """Yield each immutable field that changes, with the paths of its parts that differ."""
     for field in _IMMUTABLE.get(new.kind, "").split():
         *parents, name = field.split(".")
         earlier, later = (_normalized({name: mapping_at(one.data, *parents).get(name)}) for one in (old, new))
         if earlier != later:
-            yield field
+            paths = _differences(earlier.get(name), later.get(name))
+            yield field, [".".join(path) for path in dict.fromkeys(paths) if path]
     if old.data.get("immutable") is True and content_of(old) != content_of(new):
-        yield "data"
+        yield "data", []
     if new.kind == "Service" and _changes_cluster_ip(old, new):
-        yield "spec.clusterIP"
+        yield "spec.clusterIP", []
     if new.kind == "PersistentVolumeClaim":
         earlier, later = (_bytes(text_at(one.spec, "resources", "requests", "storage")) for one in (old, new))
         if later < earlier:  # a claim can only grow
-            yield "spec.resources.requests.storage"
+            yield "spec.resources.requests.storage", []
+
+
+def _differences(earlier: Any, later: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
+    """Yield the keys that lead to each difference, without the positions in lists."""
+    if isinstance(earlier, dict) and isinstance(later, dict):
+        for key in earlier | later:
+            yield from _differences(earlier.get(key), later.get(key), (*path, str(key)))
+    elif isinstance(earlier, list) and isinstance(later, list) and len(earlier) == len(later):
+        for old_item, new_item in zip(earlier, later, strict=True):
+            yield from _differences(old_item, new_item, path)
+    elif earlier != later:
+        yield path
 
 
 def _changes_cluster_ip(old: Object, new: Object) -> bool:
@@ -120,3 +159,36 @@ def _bytes(quantity: str) -> Decimal:
     number, prefix, is_binary = match.groups()
     power = "KMGTP".index(prefix.upper()) + 1 if prefix else 0
     return Decimal(number) * Decimal(1024 if is_binary else 1000) ** power
+
+
+@chart_rule(
+    "upgrade-ownership",
+    WILL_IT_UPGRADE,
+    "No hook becomes an ordinary object",
+    effect="Helm does not own what a hook has left behind, and refuses the upgrade",
+    fix="keep it a hook, or upgrade once with `--take-ownership`, which Helm has since 3.17",
+)
+def ownership(upgrade: Upgrade) -> ChartFindings:
+    for old, new in upgrade.kept_objects():
+        if old.hooks & {"pre-install", "post-install"} and not _is_gone(old):
+            may_be_adopted = "meta.helm.sh/release-name" in old.annotations
+            why = f"the {new} was a hook, and is now an ordinary object"
+            yield HOLDS if new.hooks or may_be_adopted else Violation(why, at_fault=new)
+
+
+@chart_rule(
+    "upgrade-apis",
+    WILL_IT_UPGRADE,
+    "The upgrade brings in no API version that Kubernetes has removed",
+    effect="Helm refuses the upgrade",
+    fix="use the current `apiVersion`; if your Kubernetes is older, turn this rule off",
+    settings=("apiVersion:",),
+)
+def apis(upgrade: Upgrade) -> ChartFindings:
+    served = {text_at(old.data, "apiVersion") for old in upgrade.before.objects}  # the cluster has accepted these
+    for new in upgrade.after.objects:
+        api = text_at(new.data, "apiVersion")
+        removed_in = REMOVED_IN.get(api) or REMOVED_IN.get(f"{api}/{new.kind}")
+        # Without a cluster, Helm tells a template that asks for a removed API version that it exists.
+        if removed_in and api not in served and api not in upgrade.asked_apis:
+            yield Violation(f"{new} has the API version {api}, which Kubernetes {removed_in} removed", at_fault=new)

@@ -1,0 +1,99 @@
+"""The chart rules that predict whether servers find their data again, although an upgrade keeps their volumes.
+
+Each rule yields `HOLDS` (None) for a thing that it has examined, a `Violation` for a problem, and `Undecided` if the
+manifests do not tell. A *server* is a container that runs a product that we know. The products say where it keeps its
+data, and which names its first start has set up.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Callable
+
+from chaosblink.conformance.charts.objects import text_at
+from chaosblink.conformance.charts.release import Container
+from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, Undecided, Violation, chart_rule
+from chaosblink.conformance.charts.upgrade.versions import Upgrade, share_a_claim
+from chaosblink.recording.chart_results import WILL_IT_UPGRADE
+
+_MOVES_FILES = r"\b(mv|rsync|cp +-\w*[arR]\w*|ln +-s\w*|pg_upgrade|operator migrate) "
+_CHANGES_NAMES = r"(?i)\b(create|alter) +(user|role|database)\b|\bcreate(db|user)\b"
+
+
+@chart_rule(
+    "upgrade-data",
+    WILL_IT_UPGRADE,
+    "The servers look for their data where they have left it",
+    effect="each replaced server starts empty, and the data is gone unless a peer hands it over in time",
+    fix="keep the earlier folder and `subPath`, or move the data first",
+)
+def data(upgrade: Upgrade) -> ChartFindings:
+    readers = {kind: read for product in upgrade.after.products for kind, read in product.data_folders.items()}
+    for old, new in upgrade.kept_servers():
+        if old.server_kind in readers and share_a_claim(old, new):
+            yield from _check_folder(upgrade, old, new, readers[old.server_kind])
+
+
+def _check_folder(
+    upgrade: Upgrade, old: Container, new: Container, folder_of: Callable[[Container], str]
+) -> ChartFindings:
+    old_folder, new_folder = folder_of(old), folder_of(new)
+    is_certain = bool(old_folder and new_folder)
+    if not (old_folder or new_folder):  # the image's own folder stays the same
+        old_folder = new_folder = _only_disk(old)
+        is_certain = old_folder in new.mounts
+    earlier = _place(old, old_folder or _only_disk(old))
+    later = _place(new, new_folder or _only_disk(new))
+    if not earlier:
+        return
+    why = f"{new} has its data in {earlier}, but now looks {f'in {later}' if later else 'outside its volumes'}"
+    if earlier == later:
+        yield HOLDS
+    elif not is_certain:
+        yield Undecided(f"{new} changes its data's folder or mount, and the manifests do not name both folders")
+    elif upgrade.adds_command(new, _MOVES_FILES):
+        yield Undecided(f"{why}; a new script may move it")
+    else:
+        yield Violation(why, at_fault=new.workload.object)
+
+
+def _only_disk(server: Container) -> str:
+    """Return the path of a server's only mount that outlives the pod; nothing if it has none or several."""
+    paths = [path for path in server.mounts if path and server.has_persistent_volume(path)]
+    return paths[0] if len(paths) == 1 else ""
+
+
+def _place(server: Container, folder: str) -> str:
+    """Return where a folder is stored, such as "/raft of the volume data"; nothing if it does not outlive the pod."""
+    if not (folder and server.has_persistent_volume(folder)):
+        return ""
+    mount = server.mount_of(folder)
+    below_mount = folder.removeprefix(text_at(mount, "mountPath").rstrip("/"))
+    sub_path = text_at(mount, "subPath") or text_at(mount, "subPathExpr")
+    path = posixpath.normpath(posixpath.join("/", sub_path, below_mount.lstrip("/")))
+    volume = text_at(mount, "name")
+    claim = text_at(server.workload.volumes, volume, "persistentVolumeClaim", "claimName")
+    return f"{path} of the volume {claim or volume}"
+
+
+@chart_rule(
+    "upgrade-names",
+    WILL_IT_UPGRADE,
+    "The upgrade keeps the names of users and databases",
+    effect="only the first start sets these up, so logins fail or the application finds an empty database",
+    fix="keep the earlier name; if you have renamed it in the database yourself, turn this rule off",
+)
+def names(upgrade: Upgrade) -> ChartFindings:
+    readers = {kind: read for product in upgrade.after.products for kind, read in product.lasting_names.items()}
+    for old, new in upgrade.kept_servers():
+        if not (read := readers.get(old.server_kind)):
+            continue
+        earlier, later = read(old), read(new)
+        for setting in (one for one in earlier if one in later and earlier[one].text and later[one].text):
+            why = f"{later[setting].origin} changes, but {new} was set up with the earlier name"
+            if earlier[setting].text == later[setting].text:
+                yield HOLDS
+            elif upgrade.adds_command(new, _CHANGES_NAMES):
+                yield Undecided(f"{why}; a new script may set up the new one")
+            else:
+                yield Violation(why)

@@ -1,0 +1,65 @@
+"""Reads what a Redis server's data and peers depend on, for the chart rules about upgrades."""
+
+from __future__ import annotations
+
+import re
+
+from chaosblink.conformance.charts.container_settings import Value
+from chaosblink.conformance.charts.release import Container
+from chaosblink.conformance.charts.rules import HOLDS, Violation, pod_count
+from chaosblink.conformance.charts.upgrade.versions import share_a_claim
+from chaosblink.products.redis.chart_settings import setting
+
+_RDB_FORMATS = {
+    "redis": {(5, 0): 9, (7, 0): 10, (7, 2): 11, (7, 4): 12, (8, 6): 13, (8, 8): 14},
+    "valkey": {(7, 2): 11, (9, 0): 80},
+}
+"""For each image, the versions that brought a new format of the data file. A server refuses any later format."""
+_LAST_SHARED_FORMAT = 11
+"""Valkey refuses Redis's formats after this one."""
+_ANY_MINOR = 99
+
+
+def data_folder(server: Container) -> str:
+    """Return the folder of a server's data; nothing if the manifests do not name it."""
+    folder = setting(server, "dir") or ""
+    return folder if folder.startswith("/") else ""
+
+
+def passwords(server: Container) -> dict[str, Value]:
+    """Return the password with which a server and its peers log in to each other. The data does not hold it."""
+    if not _has_peers(server):
+        return {}
+    if in_variables := server.values_named("(REDIS|VALKEY)(_MASTER|_PRIMARY)?_PASSWORD|AUTH"):
+        return in_variables  # then `requirepass` is usually a placeholder
+    written = setting(server, "requirepass")
+    return {"requirepass": Value(written, "`requirepass`")} if written and "$" not in written else {}
+
+
+def _has_peers(server: Container) -> bool:
+    return any(server in one and pod_count(one) > 1 for one in server.workload.release.clusters_of_kind("redis"))
+
+
+def check_format(old: Container, new: Container) -> Violation | None:
+    """Return a violation if a new server cannot read what the old one has saved, or sends as its master."""
+    # A tag such as `7` may stand for any minor version, so assume those that fit best.
+    written, readable = _rdb_format(old, default_minor=0), _rdb_format(new, default_minor=_ANY_MINOR)
+    if not (written and readable) or setting(new, "rdb-version-check") == "relaxed":
+        return HOLDS
+    is_foreign = old.image != new.image and written > _LAST_SHARED_FORMAT
+    saves = setting(old, "appendonly") == "yes" or setting(old, "save") != ""
+    is_sent = old.image == "redis" and _has_peers(old)  # a Valkey master can send an older format
+    if (written > readable or is_foreign) and (is_sent or (saves and share_a_claim(old, new))):
+        change = f"{new} goes from {old.image}:{old.tag} to {new.image}:{new.tag}"
+        return Violation(f"{change}, which cannot read the RDB format {written}")
+    return HOLDS
+
+
+def _rdb_format(server: Container, default_minor: int) -> int:
+    """Return the format that a server writes; 0 if its image does not tell."""
+    numbers = re.match(r"v?(\d\d?)(?:\.(\d+))?(?!\w)", server.tag)
+    if not numbers:
+        return 0
+    version = int(numbers[1]), int(numbers[2] or default_minor)
+    formats = _RDB_FORMATS.get(server.image, {})
+    return max((rdb for since, rdb in formats.items() if since <= version), default=0)
