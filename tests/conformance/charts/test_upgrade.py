@@ -16,7 +16,10 @@ KEPT = '{{ with (lookup "v1" "Secret" $.Release.Namespace (print "ke" "ys")).dat
 LOOKED_UP = {KEY: KEPT + " {{- else }}{{ randAlphaNum 32 }}{{ end }}"}
 NEW_LOGIN = {"zitadel:4": "zitadel:5"}
 ORDINARY_JOB = {", annotations: {helm.sh/hook: post-install}": ""}
-WITHOUT_KEYS = {"{apiVersion: v1, kind: Secret, metadata: {name: keys}": "# "}
+WITHOUT_KEYS = {
+    "{apiVersion: v1, kind: Secret, metadata: {name: keys}": "# ",
+    "value: a}": "valueFrom: {secretKeyRef: {name: keys, key: redis}}}",  # the Sentinels' password
+}
 OLD_API = {"policy/v1,": "policy/v1beta1,"}
 
 
