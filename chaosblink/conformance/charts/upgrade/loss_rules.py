@@ -114,7 +114,7 @@ def deletions(upgrade: Upgrade) -> ChartFindings:
 
 def _users_of_objects(upgrade: Upgrade) -> dict[tuple[str, str, str], Workload]:
     """Return one new workload for each object that is needed, by the object's kind, namespace and name."""
-    users = {}
+    users: dict[tuple[str, str, str], Workload] = {}
     for workload, addresses in upgrade.after.addresses.items():
         users |= {(kind, workload.namespace, name): workload for kind, name, _ in workload.references()}
         users |= {("Service", one.namespace, one.service): workload for one in addresses if one.is_alone}
