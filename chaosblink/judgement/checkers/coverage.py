@@ -120,7 +120,8 @@ def why_client_was_idle(recorded: Round, client: Client) -> str:
     busy = [(op.start, op.end) for op in operations if op.end > t0]
     active = merge_spans([(t0, t0), (end, end), *busy])  # the two empty spans reveal a gap at either end
     stalled = client_stalls(recorded)  # the spans in which our own clients' process stood still do not count as idle
-    for (_, stopped), (resumed, _) in pairwise(active):
+    long_gaps = ((end, start) for (_, end), (start, _) in pairwise(active) if start - end > client.pause_ms * 1e6)
+    for stopped, resumed in long_gaps:
         idle_ms = ns_to_ms(resumed - stopped - ns_covered_by(stalled, stopped, resumed))
         if idle_ms > client.pause_ms:  # its longest normal pause between two operations
             return f"{client.title} stopped for {idle_ms:g} ms after the fault, or waited for an answer to the end"

@@ -27,6 +27,7 @@ from chaosblink.judgement.checkers.windows import (
     short_window_at_end,
 )
 from chaosblink.recording.clients import Client
+from chaosblink.recording.computed_once import computed_once
 from chaosblink.recording.files import HISTORY, STOCK_WRITES, TIMELINE
 
 
@@ -107,6 +108,7 @@ def injection_start(recorded: Round) -> int:
     return min([recorded.fault_at, *(event.at for event in recorded.fault_events("injecting"))])
 
 
+@computed_once
 def client_until(client: Client, moment: int) -> Client:
     """Return the client with only the operations that had ended by `moment`, ignoring failures at its start-up."""
     ended = (op for op in client.operations if op.end <= moment)
@@ -155,6 +157,7 @@ def errors_at_end(client: Client, injected_at: int, strays: int = TOLERATED_FAIL
     return _errors_in(client, final_window(client, injected_at), strays)
 
 
+@computed_once
 def final_window(client: Client, injected_at: int) -> Sequence[Operation]:
     """Return the operations that show how a client was served in the end, after the fault of `injected_at` (ns).
 
@@ -210,13 +213,13 @@ def latest_operations(operations: Sequence[Operation], since: int, all_recovered
 
 def _latency_rise(name: str, earlier: Sequence[Operation], later: Sequence[Operation], margin: float) -> Fact | None:
     """Return how the later latencies exceed a tolerance over the earlier ones; None if they do not."""
-    before = sorted_latencies_ms(earlier)
-    after = sorted_latencies_ms(later)
+    before = _sorted_latencies_ns(earlier)
+    after = _sorted_latencies_ns(later)
     for tolerance in TOLERANCES:
         if not before or len(after) < tolerance.min_operations:
             continue
-        before_ms = quantile(before, tolerance.quantile)
-        after_ms = quantile(after, tolerance.quantile)
+        before_ms = ns_to_ms(quantile(before, tolerance.quantile))
+        after_ms = ns_to_ms(quantile(after, tolerance.quantile))
         tolerated_rise = (tolerance.factor - 1) * before_ms + tolerance.plus_ms
         allowed_ms = before_ms + margin * tolerated_rise
         if after_ms > allowed_ms:
@@ -231,8 +234,8 @@ def _latency_rise(name: str, earlier: Sequence[Operation], later: Sequence[Opera
     return None
 
 
-def sorted_latencies_ms(operations: Iterable[Operation]) -> list[float]:
-    return sorted(ns_to_ms(op.end - op.start) for op in operations if op.outcome == "ok")
+def _sorted_latencies_ns(operations: Iterable[Operation]) -> list[int]:
+    return sorted(op.end - op.start for op in operations if op.outcome == "ok")
 
 
 def quantile(ordered: Sequence[float], share: float) -> float:

@@ -14,7 +14,6 @@ from typing import Any
 import click
 
 from blinkchamber.cli.doctor_check import KIND, LOCAL, PARTITIONS, Check
-from blinkchamber.cli.doctor_local import run_checks
 
 PURPOSES = {
     LOCAL: "chaosblink up, make chaos",
@@ -75,6 +74,8 @@ def examine_machine(as_json: bool) -> None:
 
     Exit code 0 when a local platform can be brought up, else 1.
     """
+    from blinkchamber.cli.doctor_local import run_checks  # slow to import, like rich
+
     checks = run_checks()
     click.echo(json.dumps(as_data(checks), indent=1) if as_json else render(checks))
     sys.exit(1 if missing_by_purpose(checks)[LOCAL] else 0)

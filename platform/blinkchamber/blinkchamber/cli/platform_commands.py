@@ -11,17 +11,20 @@ import json
 import os
 import shutil
 import sys
+from typing import TYPE_CHECKING
 
 import click
 
 from blinkchamber import creator
 from blinkchamber.cli.options import delegate_to_cluster_and_exit, instance_argument, platform_options, values_options
 from blinkchamber.local.state_folder import changeable_state_folder, platform_state_folder, refuse_while_held
-from blinkchamber.local.target import LocalTarget
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.options import Duration, progress_printer
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.holding import exclusive_use
+
+if TYPE_CHECKING:
+    from blinkchamber.local.target import LocalTarget
 
 
 @click.command()
@@ -147,6 +150,8 @@ def start(name: str, instance: str) -> None:
 
 def open_local_target(name: str, advice_for_cluster: str) -> LocalTarget:
     """Return a local platform; PlatformError with what to do in a cluster."""
+    from blinkchamber.local.target import LocalTarget
+
     target = open_target(name)
     if not isinstance(target, LocalTarget):
         raise PlatformError(advice_for_cluster)

@@ -14,13 +14,15 @@ import os
 from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
-from typing import IO
+from typing import IO, TYPE_CHECKING
 
-from blinkchamber.local.layout import Layout
 from chaosblink.instances import PlatformError
 from chaosblink.system import text_files
 from chaosblink.system.holder import holder_of
 from chaosblink.system.state import ROOTS_STATE, state_root
+
+if TYPE_CHECKING:
+    from blinkchamber.local.layout import Layout
 
 
 def platform_state_folder(name: str) -> Path:
@@ -46,6 +48,8 @@ def write_platform_record(state: Path, layout: Layout, phase: str) -> None:
 
 def read_platform_record(name: str) -> tuple[Layout, str]:
     """Return layout and phase of a platform; PlatformError if there is none or it is another user's."""
+    from blinkchamber.local.layout import Layout  # slow to import, and every command imports this module
+
     state = platform_state_folder(name)
     try:
         record = json.loads((state / "platform.json").read_text())
