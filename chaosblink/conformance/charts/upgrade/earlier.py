@@ -43,9 +43,9 @@ def earlier_version(reference: str, today: Renderer, folder: Path) -> EarlierVer
             guesses.append(f"what {reference} had in place of {name}, which it lacks and is read without")
         else:
             files.append(todays_content)
-            guesses.append(f"changes in {name}, whose present values are used for {reference} too")
+            guesses.append(f"whether {name} was different for {reference}; both versions were read with today's file")
     if today.chart.settings or today.chart.strings:
-        guesses.append(f"changes in --set, whose present values are used for {reference} too")
+        guesses.append(f"whether --set was different for {reference}; both versions were read with today's")
     return EarlierVersion(replace(today.chart, source=str(copy.chart), files=tuple(files), repository=""), guesses)
 
 
