@@ -334,6 +334,8 @@ def _why_not_here(item: pytest.Item, target: Target) -> str:
 
 def _experiment(item: pytest.Item) -> str | None:
     """Return the experiment a test judges: a parameter of suites/test_promises.py, an attribute of any other class."""
+    if not item.path.is_relative_to(SUITES):  # the project's own tests use that name too
+        return None
     parameters = item.callspec.params if hasattr(item, "callspec") else {}
     return parameters.get("experiment") or getattr(getattr(item, "cls", None), "experiment", None)
 
