@@ -27,6 +27,7 @@ from chaosblink.recording.recorded_run import Run
 from chaosblink.recording.round_facts import RoundFacts
 from chaosblink.recording.run_facts import SHARDS, RunFacts
 from chaosblink.signoff.signature import check_unsigned
+from chaosblink.system.interrupts import interrupts_ignored
 
 _SERVER_LIST_KEYS = ("containers", "machines", "processes")
 """The keys of a platform file that list servers. Only their number must stay the same."""
@@ -105,8 +106,9 @@ def put_first(first: Path, run: Path) -> None:
         combining.write_combined(shards, absent=[], folder=joined)
         of_platform = {key: value for key, value in shards[1].run.facts.items() if key in _PLATFORM_KEYS}
         run_facts.update(joined, cast(RunFacts, of_platform))
-        run.rename(Path(temporary, "replaced"))
-        joined.rename(run)
+        with interrupts_ignored():  # between these steps, the only copies are in the temporary folder
+            run.rename(Path(temporary, "replaced"))
+            joined.rename(run)
     shutil.rmtree(first)
 
 
