@@ -1,5 +1,6 @@
 title: The clients' log lacks its last third
 tamper: truncate -s "$(($(wc -c <history.jsonl) * 2 / 3))" history.jsonl
 experiment: redis-master-kill
-breaks: nothing-acknowledged-is-lost
-because: not written by any client
+breaks: recording-counts
+verdict: unknown
+because: history.jsonl ends early
