@@ -41,6 +41,8 @@ class RoundRules:
     """A promise limits the outage, which includes held requests. Otherwise, it limits only the time with failures."""
     short_windows: bool = False
     """Ten good operations in 3 s prove a client's service, unless it is in doubt. Otherwise, a whole window must."""
+    timeouts_are_relapses: bool = False
+    """Timeouts that keep coming after the recovery break a promise, unless other services have them too."""
 
     @classmethod
     def of(cls, facts: RoundFacts) -> RoundRules:
@@ -57,6 +59,7 @@ class RoundRules:
             own_actions_must_succeed=release >= (0, 8),
             counts_held_requests=release >= (0, 8),
             short_windows=release >= (0, 8),
+            timeouts_are_relapses=release >= (0, 8),
         )
 
 

@@ -31,11 +31,9 @@ def wait_for_recovery(context: RoundContext, fault: FaultTimes, undo_allowed_ns:
     """
     monitor = context.background.monitor
     within = context.settle_timeout_s
-    # Only operations from `recovery_from_ns` on can show a recovery.
-    if is_timed_from_fault_end(context.run, context.experiment.name):
-        recovery_from_ns = time.monotonic_ns()  # the toolkit has ended, so the fault is over
-    else:
-        recovery_from_ns = fault.took_effect_ns
+    recovers_after_undo = is_timed_from_fault_end(context.run, context.experiment.name)
+    # Only later operations can show a recovery. The toolkit has ended, so the fault is over by now.
+    recovery_from_ns = time.monotonic_ns() if recovers_after_undo else fault.took_effect_ns
     monitor.note_fault(fault.requested_ns, recovery_from_ns, undo_allowed_ns or 0)
     if context.is_maintenance and (troubles := monitor.troubles()):
         context.progress(f"  waiting up to {within:g} s for normal service: {join_names(troubles)}")
@@ -43,7 +41,8 @@ def wait_for_recovery(context: RoundContext, fault: FaultTimes, undo_allowed_ns:
     recovery = None
     troubles = _wait_for_normal_service(context)
     if not troubles:
-        relapses_from = context.facts["in_doubt_since"] = _calm_since(context)
+        was_served_during_fault = undo_allowed_ns is not None and not recovers_after_undo
+        relapses_from = context.facts["in_doubt_since"] = _calm_since(context, was_served_during_fault)
         have_ceased = True
         if reasons := monitor.reasons_to_expect_relapse(relapses_from):
             have_ceased = _wait_out_relapses(context, relapses_from, reasons)
@@ -70,11 +69,12 @@ def _wait_for_normal_service(context: RoundContext) -> list[str]:
     return remaining
 
 
-def _calm_since(context: RoundContext) -> int:
-    """Return the time (ns) by which the last fault was over, and every client had recovered once."""
+def _calm_since(context: RoundContext, was_served_during_fault: bool) -> int:
+    """Return the time (ns) by which every client had recovered once from the last fault."""
     fault_events = [event for event in read_events(context.folder / TIMELINE) if event.kind == "fault"]
     # A fault is `bitten` when it has taken effect, and `reverted` when it has been undone.
-    last_change_ns = max(event.at for event in fault_events if event.data["event"] in ("bitten", "reverted"))
+    changes = ("bitten",) if was_served_during_fault else ("bitten", "reverted")
+    last_change_ns = max(event.at for event in fault_events if event.data["event"] in changes)
     return context.background.monitor.calm_since(last_change_ns)
 
 

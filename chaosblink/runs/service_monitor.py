@@ -21,6 +21,7 @@ from typing import Any
 from chaosblink.history import Operation, Tail, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
+from chaosblink.judgement.checkers.client_outage import outage_end
 from chaosblink.judgement.checkers.failures import client_label, errors_as_suffix
 from chaosblink.judgement.checkers.windows import (
     MAX_WINDOW_NS,
@@ -124,7 +125,7 @@ class ServiceMonitor:
     def last_outage_end(self) -> int:
         """Return when the last interruption of any client ended; the fault's beginning if there was none."""
         fault_at = self._watch.fault_at
-        return max((service.outage_end(client, fault_at) for client in self.clients()), default=fault_at)
+        return max((outage_end(client, fault_at) for client in self.clients()), default=fault_at)
 
     def calm_since(self, fault_over: int) -> int:
         """Return the time (ns) by which the fault was over and every client had recovered once."""

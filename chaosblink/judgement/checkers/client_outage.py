@@ -26,7 +26,13 @@ from statistics import median
 from typing import NamedTuple
 
 from chaosblink.history import LOCUST_PATH, Operation
-from chaosblink.judgement.checkers.failures import Failures, failures_after, spans_of_bad_operations, spans_to_ms_after
+from chaosblink.judgement.checkers.failures import (
+    Failures,
+    failures_after,
+    spans_of_bad_operations,
+    spans_to_clock_ns,
+    spans_to_ms_after,
+)
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.spans import Span, merge_spans
 from chaosblink.recording.clients import Client
@@ -108,6 +114,12 @@ def ms_to_judge(recorded: Round, bound: float, outage_ms: float, failing_ms: flo
 def outage_of(client: Client, t0: int) -> Outage:
     """Measure the outage of any client after `t0` (ns)."""
     return Outage(client.path, spans_to_ms_after(_interruption_spans(client, t0), t0), failures_after(client, t0))
+
+
+def outage_end(client: Client, t0: int) -> int:
+    """Return when (ns) a client's last interruption ended; `t0` if it had none."""
+    spans = spans_to_clock_ns(outage_of(client, t0).spans, t0)
+    return max((end for _, end in spans), default=t0)
 
 
 def _interruption_spans(client: Client, t0: int) -> list[Span]:

@@ -16,7 +16,9 @@ from dataclasses import dataclass
 from itertools import dropwhile, takewhile
 from typing import Final
 
-from chaosblink.history import USER_PATH_PREFIX, Operation
+from chaosblink.history import LOCUST_PATH, USER_PATH_PREFIX, Operation, store_of
+from chaosblink.judgement.checkers.client_outage import outage_end
+from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.checkers.failures import errors_as_suffix
 from chaosblink.judgement.checkers.spans import Span, merge_spans, ns_covered_by
 from chaosblink.judgement.checkers.windows import MAX_WINDOW_NS, MIN_WINDOW_NS
@@ -57,18 +59,23 @@ class Relapses:
         return f"{self.client.title} failed as it did not before the fault, in {share}{errors}"
 
 
-def lasting_relapses(clients: Collection[Client], injected_at: int, recovered_at: int) -> dict[str, str]:
-    """Return a sentence for each path whose relapses after `recovered_at` keep coming."""
+def lasting_relapses(
+    clients: Collection[Client], injected_at: int, recovered_at: int, timeouts_count: bool
+) -> dict[str, str]:
+    """Return a sentence for each path whose relapses after `recovered_at` keep coming.
+
+    Without `timeouts_count`, as in the rounds of older releases, no timeout of our own clients is a relapse.
+    """
     return {
         each.client.path: str(each)
-        for each in _ongoing_relapses(clients, injected_at, recovered_at)
+        for each in _ongoing_relapses(clients, injected_at, recovered_at, timeouts_count)
         if each.occasions >= MIN_LASTING_RELAPSES
     }
 
 
 def reasons_to_keep_watching(clients: Collection[Client], injected_at: int, recovered_at: int) -> list[str]:
     """Return the reasons to watch these clients for longer."""
-    reasons = [str(relapses) for relapses in _ongoing_relapses(clients, injected_at, recovered_at)]
+    reasons = [str(relapses) for relapses in _ongoing_relapses(clients, injected_at, recovered_at, True)]
     for client in clients:
         probes_an_application = client.path.startswith(USER_PATH_PREFIX) and client.is_prober
         if probes_an_application and (why := _too_few_good_requests(client, injected_at)):
@@ -77,23 +84,32 @@ def reasons_to_keep_watching(clients: Collection[Client], injected_at: int, reco
 
 
 def _too_few_good_requests(client: Client, injected_at: int) -> str:
-    """Say so if an application's last failure is too recent to rule out a stuck worker; otherwise return nothing."""
+    """Say so if an application's last failure or outage is too recent to rule out a stuck worker."""
     after = [op for op in client.operations if op.end > injected_at]
-    good_newest_first = list(takewhile(lambda op: op.outcome == "ok" or op.reason == TOO_SLOW, reversed(after)))
+    back_at = outage_end(client, injected_at)  # an application may have held its requests, and failed none
+
+    def is_good(op: Operation) -> bool:
+        return op.end > back_at and (op.outcome == "ok" or op.reason == TOO_SLOW)
+
+    good_newest_first = list(takewhile(is_good, reversed(after)))
     count = len(good_newest_first)
-    never_failed = count == len(after)
-    if never_failed or count >= MIN_GOOD_REQUESTS:
+    never_interrupted = count == len(after)
+    if never_interrupted or count >= MIN_GOOD_REQUESTS:
         return ""
     if good_newest_first and good_newest_first[0].end - good_newest_first[-1].start > MAX_WAIT_NS:
         return ""  # the requests are too rare to wait for more
-    return f"{client.title} has had only {count} good requests since its last failure"
+    return f"{client.title} has had only {count} good requests since it was last down"
 
 
-def _ongoing_relapses(clients: Collection[Client], injected_at: int, recovered_at: int) -> Iterator[Relapses]:
+def _ongoing_relapses(
+    clients: Collection[Client], injected_at: int, recovered_at: int, timeouts_count: bool
+) -> Iterator[Relapses]:
     """Yield each client's failures after `recovered_at` that have a new reason, and have not ceased."""
     bad = [op for each in clients for op in each.operations if op.outcome != "ok" and op.start > recovered_at]
-    machine_was_busy = _spans_of_busy_machine(bad)
     for client in clients:
+        # A busy machine delays the clients of every service. So a service's timeouts do not explain its own failures.
+        witnesses = [op for op in bad if not timeouts_count or _service_of(op.path) != _service_of(client.path)]
+        machine_was_busy = _spans_of_busy_machine(witnesses)
         ignored_reasons = {TOO_SLOW, *_reasons_before_fault(client, injected_at)}
         unexplained = [
             op for op in bad if op.path == client.path and not ns_covered_by(machine_was_busy, op.start, op.end + 1)
@@ -104,6 +120,11 @@ def _ongoing_relapses(clients: Collection[Client], injected_at: int, recovered_a
             relapses = Relapses(client, failures, occasions=len(occasions), recovered_at=recovered_at)
             if not _have_ceased(relapses):
                 yield relapses
+
+
+def _service_of(path: str) -> str:
+    """Return the store or application that a path leads to. Locust uses the same service as the logins."""
+    return LOGIN_PATH if path == LOCUST_PATH else store_of(path)
 
 
 def _spans_of_busy_machine(bad: list[Operation]) -> list[Span]:

@@ -13,10 +13,10 @@ from itertools import dropwhile
 
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers import relapses
-from chaosblink.judgement.checkers.client_outage import outage_of
+from chaosblink.judgement.checkers.client_outage import outage_end, outage_of
 from chaosblink.judgement.checkers.coverage import why_too_few_operations
 from chaosblink.judgement.checkers.facts import Fact, What, group_errors, join_names
-from chaosblink.judgement.checkers.failures import client_label, failures_after, spans_to_clock_ns
+from chaosblink.judgement.checkers.failures import client_label, failures_after
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, ns_to_ms, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import (
@@ -100,7 +100,10 @@ def paths_still_relapsing(recorded: Round) -> dict[str, str]:
     """Return a sentence for each client, by its name (path), whose rare failures lasted while the run watched."""
     # The run watches until relapses cease. So if some have not, it has given up.
     since = recorded.settings.get(relapses.IN_DOUBT_SINCE)
-    return relapses.lasting_relapses(recorded.clients.values(), injection_start(recorded), since) if since else {}
+    if not since:
+        return {}
+    clients = recorded.clients.values()
+    return relapses.lasting_relapses(clients, injection_start(recorded), since, recorded.rules.timeouts_are_relapses)
 
 
 def injection_start(recorded: Round) -> int:
@@ -166,12 +169,6 @@ def final_window(client: Client, injected_at: int) -> Sequence[Operation]:
     back_at = outage_end(client, injected_at)
     since_outage = [op for op in short_window_at_end(client, injected_at) if op.start > back_at]
     return last_window(since_outage if fills_a_short_window(since_outage) else client.operations)
-
-
-def outage_end(client: Client, injected_at: int) -> int:
-    """Return when (ns) a client's last interruption ended; `injected_at` if it had none."""
-    spans = spans_to_clock_ns(outage_of(client, injected_at).spans, injected_at)
-    return max((end for _, end in spans), default=injected_at)
 
 
 def _errors_in(client: Client, window: Sequence[Operation], strays: int) -> Fact | None:

@@ -9,7 +9,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from itertools import groupby, pairwise
 
-from chaosblink.history import Operation
+from chaosblink.history import USER_PATH_PREFIX, Operation
 from chaosblink.recording.clients import Client
 
 MIN_WINDOW_NS = 3_000_000_000
@@ -36,10 +36,11 @@ def short_window_at_end(client: Client, fault_at: int) -> Sequence[Operation]:
     """Return a client's last series of good operations if it proves a recovery without a whole window; else nothing.
 
     The series must fill a short window, and must follow at most one interruption since `fault_at` (ns). A client that
-    was back and has failed again is in doubt, because any short series of its successes may be luck.
+    was back and has failed again is in doubt, because any short series of its successes may be luck. So is the user's
+    application, which no client watches between rounds.
     """
     all_series = split_by_outcome(op for op in client.operations if op.start > fault_at)
-    if not client.has_short_windows or not all_series:
+    if not client.has_short_windows or client.path.startswith(USER_PATH_PREFIX) or not all_series:
         return ()
     # The first series follows no failure, so it cannot be a return.
     was_back_before = any(

@@ -1,5 +1,6 @@
 """Rare failures that keep coming are not normal service, and a refusal of our own making is not the fault's."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -43,6 +44,23 @@ def a_round(operations):
 )
 def test_only_new_failures_that_last_break_normal_service(operations, verdict):
     assert service.normal_service(a_round(operations), 0).verdict == verdict
+
+
+@pytest.mark.parametrize(("also_hanging", "verdict"), [("redis-1/persistent", "fail"), ("vault/persistent", "pass")])
+def test_timeouts_that_keep_coming_are_excused_only_by_those_of_another_service(also_hanging, verdict):
+    recorded = a_round([op for path in ("redis-1/fresh", also_hanging) for op in history(path, RARE, took_ms=2000)])
+    recorded.rules = RoundRules.of({"rules": [0, 8]})
+    assert service.normal_service(recorded, 0).verdict == verdict
+    assert bool(relapses.reasons_to_keep_watching(recorded.clients.values(), T0, T0)) == (verdict == "fail")
+
+
+def test_an_application_that_has_only_held_its_requests_must_serve_a_hundred_too():
+    def doubts(until):
+        held = [replace(op, end=max(op.end, T0 + 4 * SECOND)) for op in history(ORDERS, until=until) if op.start > T0]
+        return relapses.reasons_to_keep_watching(a_round(history(ORDERS, until=0) + held).clients.values(), T0, T0)
+
+    assert "good requests since it was last down" in doubts(until=50)[0]
+    assert not doubts(until=56)
 
 
 @pytest.mark.parametrize(("path", "bad", "enough"), [(LOGIN, [20], 51), (LOGIN, [1], 12), (ORDERS, [1], 52)])
