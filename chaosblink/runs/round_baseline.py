@@ -22,7 +22,7 @@ from chaosblink.history import read_operations
 from chaosblink.injection.round_timeline import waiting_file_for
 from chaosblink.instances import MANAGED_ENDPOINT
 from chaosblink.judgement.checkers.facts import join_names
-from chaosblink.judgement.checkers.windows import MIN_GOOD_OPERATIONS
+from chaosblink.judgement.checkers.windows import fewest_good_operations
 from chaosblink.platforms import PlatformError
 from chaosblink.recording.files import HISTORY
 from chaosblink.runs import round_toolkit
@@ -86,7 +86,9 @@ def _failover_timeouts(context: RoundContext) -> list[dict[str, Any]]:
 def _wait_for_first_successes(context: RoundContext, writers: ChildProcess, paths: list[PathSpec]) -> None:
     """Wait until each of these paths has had enough successes; FailedBaseline if they do not come."""
     # A patient path times nothing, so it only has to show that its connections work.
-    needed = {path.path: 2 * path.connections if path.patient else MIN_GOOD_OPERATIONS for path in paths}
+    needed = {
+        path.path: 2 * path.connections if path.patient else fewest_good_operations(path.interval_ms) for path in paths
+    }
 
     def paths_with_too_few() -> list[str]:
         if context.watchdog.damage():

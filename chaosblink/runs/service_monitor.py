@@ -232,7 +232,7 @@ def _is_a_window(prober: Client, streak: Sequence[Operation], fault_at: int) -> 
         return True
     # An operation is recorded only when it ends. So one that hangs leaves a gap, and may yet fail.
     has_gap = any(later.due - earlier.due > 1.5e6 * prober.interval_ms for earlier, later in pairwise(streak))
-    return fills_a_short_window(streak) and not has_gap and bool(short_window_at_end(prober, fault_at))
+    return fills_a_short_window(prober, streak) and not has_gap and bool(short_window_at_end(prober, fault_at))
 
 
 def _unanswered_kind(client: Client, since: int, now: int) -> str:

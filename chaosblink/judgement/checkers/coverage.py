@@ -23,7 +23,7 @@ from chaosblink.judgement.checkers.late_clients import client_stalls
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.sent_load import describe_load_shortfall, describe_missing_arrivals
 from chaosblink.judgement.checkers.spans import merge_spans, ns_covered_by
-from chaosblink.judgement.checkers.windows import MIN_GOOD_OPERATIONS, MIN_WINDOW_NS
+from chaosblink.judgement.checkers.windows import MIN_GOOD_OPERATIONS, MIN_WINDOW_NS, fewest_good_operations
 from chaosblink.recording.clients import MAX_PROBE_INTERVAL_MS, Client
 from chaosblink.recording.round_folder import recording_end
 
@@ -74,10 +74,11 @@ def why_too_few_operations(recorded: Round, path: str, recovered_at: int | None)
     if counts.issued_share < MIN_ISSUED_SHARE:
         share = f"{100 * counts.issued_share:.0f} %"
         return f"only {share} of the {counts.due} operations due on {path} were issued ({MIN_ISSUED_SHARE:.0%} needed)"
-    if counts.ok_before < MIN_GOOD_OPERATIONS:
-        return f"only {counts.ok_before} operations on {path} succeeded before the fault ({MIN_GOOD_OPERATIONS} needed)"
-    if counts.ok_after < MIN_GOOD_OPERATIONS:
-        return f"only {counts.ok_after} operations on {path} succeeded after recovery ({MIN_GOOD_OPERATIONS} needed)"
+    needed = fewest_good_operations(client.interval_ms) if client.has_short_windows else MIN_GOOD_OPERATIONS
+    if counts.ok_before < needed:
+        return f"only {counts.ok_before} operations on {path} succeeded before the fault ({needed} needed)"
+    if counts.ok_after < needed:
+        return f"only {counts.ok_after} operations on {path} succeeded after recovery ({needed} needed)"
     watched_ns = client.operations[-1].end - (recorded.t0 or 0)
     if watched_ns < MIN_WINDOW_NS:
         return f"{path} was recorded for only {ns_to_ms(watched_ns):g} ms after the fault"

@@ -131,7 +131,7 @@ def _why_recording_too_short(recorded: Round, client: Client, injected_at: int) 
     for side, operations in {"before": client_until(client, injected_at).operations, "after": after}.items():
         ns = operations[-1].start - operations[0].start if operations else 0
         is_enough = fills_a_window(len(operations), ns) or (
-            client.has_short_windows and fills_a_short_window(operations)
+            client.has_short_windows and fills_a_short_window(client, operations)
         )
         if client.is_prober and not is_enough:
             return f"{client.title} was recorded for only {ns_to_ms(ns):g} ms {side} the fault"
@@ -168,7 +168,7 @@ def final_window(client: Client, injected_at: int) -> Sequence[Operation]:
     """
     back_at = outage_end(client, injected_at)
     since_outage = [op for op in short_window_at_end(client, injected_at) if op.start > back_at]
-    return last_window(since_outage if fills_a_short_window(since_outage) else client.operations)
+    return last_window(since_outage if fills_a_short_window(client, since_outage) else client.operations)
 
 
 def _errors_in(client: Client, window: Sequence[Operation], strays: int) -> Fact | None:

@@ -8,9 +8,10 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from itertools import groupby, pairwise
+from math import ceil
 
 from chaosblink.history import USER_PATH_PREFIX, Operation
-from chaosblink.recording.clients import Client
+from chaosblink.recording.clients import MAX_PROBE_INTERVAL_MS, Client
 
 MIN_WINDOW_NS = 3_000_000_000
 WINDOW_OPERATIONS = 50
@@ -18,6 +19,8 @@ MAX_WINDOW_NS = 10_000_000_000
 """A window has 50 operations and lasts at least 3 s. Where 50 operations take longer, 10 s are enough."""
 MIN_GOOD_OPERATIONS = 10
 """A prober's recording proves nothing with fewer good operations before the fault, or after the recovery."""
+SHORT_WINDOW_MS, MIN_OPERATIONS_IF_SLOWED = 4000, 5
+"""A prober that a busy machine has slowed needs only the operations of 4 s for that, but at least five."""
 MIN_BACK_NS = 1_000_000_000
 """A client that fails again after this much service has had a second interruption. Sooner, it is still the first."""
 
@@ -27,9 +30,17 @@ def fills_a_window(operations: int, ns: int) -> bool:
     return (operations >= WINDOW_OPERATIONS and ns >= MIN_WINDOW_NS) or ns >= MAX_WINDOW_NS
 
 
-def fills_a_short_window(operations: Sequence[Operation]) -> bool:
-    """Return whether these are at least 10 operations, which started over at least 3 s."""
-    return len(operations) >= MIN_GOOD_OPERATIONS and operations[-1].start - operations[0].start >= MIN_WINDOW_NS
+def fewest_good_operations(interval_ms: float) -> int:
+    """Return how many operations the short window of a prober with this interval has; 0 stands for other clients."""
+    if not 0 < interval_ms <= MAX_PROBE_INTERVAL_MS:
+        return MIN_GOOD_OPERATIONS
+    return min(MIN_GOOD_OPERATIONS, max(MIN_OPERATIONS_IF_SLOWED, ceil(SHORT_WINDOW_MS / interval_ms)))
+
+
+def fills_a_short_window(client: Client, operations: Sequence[Operation]) -> bool:
+    """Return whether these of a client's operations are enough for a short window, and started over at least 3 s."""
+    are_enough = len(operations) >= fewest_good_operations(client.interval_ms)
+    return are_enough and operations[-1].start - operations[0].start >= MIN_WINDOW_NS
 
 
 def short_window_at_end(client: Client, fault_at: int) -> Sequence[Operation]:
@@ -48,7 +59,7 @@ def short_window_at_end(client: Client, fault_at: int) -> Sequence[Operation]:
         for series, following in pairwise(all_series[1:])
     )
     last = all_series[-1]
-    return last if last[0].outcome == "ok" and fills_a_short_window(last) and not was_back_before else ()
+    return last if last[0].outcome == "ok" and fills_a_short_window(client, last) and not was_back_before else ()
 
 
 def last_window(operations: Sequence[Operation]) -> Sequence[Operation]:

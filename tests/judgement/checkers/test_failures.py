@@ -70,6 +70,16 @@ def test_a_short_window_is_enough_only_at_the_end_and_without_a_doubt(pattern, r
     assert (found.recovery_ms if found.recovered else None) == recovery_ms
 
 
+@pytest.mark.parametrize(("interval_ms", "enough"), [(400, 10), (800, 5), (1600, 8)])
+def test_a_prober_that_a_busy_machine_has_slowed_needs_fewer_operations(interval_ms, enough) -> None:
+    def is_back(successes: int) -> bool:
+        operations = history([("fail", 3.2), ("ok", successes * interval_ms / 1000)], interval_ms=interval_ms)
+        return failures_after(Client(PATH, operations, interval_ms=interval_ms), T0).recovered
+
+    assert is_back(enough)
+    assert not is_back(enough - 1)
+
+
 def test_the_round_of_an_older_release_needs_a_whole_window() -> None:
     client = Client("path", history([("fail", 4.0), ("ok", 8.0)], interval_ms=400), has_short_windows=False)
     assert not failures_after(client, T0).recovered
