@@ -3,4 +3,4 @@ tamper: truncate -s "$(($(wc -c <history.jsonl) * 2 / 3))" history.jsonl
 experiment: redis-master-kill
 breaks: recording-counts
 verdict: unknown
-because: history.jsonl ends early
+because: ends early, with
