@@ -13,6 +13,7 @@ from statistics import median
 import click
 
 from chaosblink.cli.options import one_line_errors_for
+from chaosblink.experiments.experiment import DEFAULT_TAG, ONCE_TAG
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import experiment_selection
 from chaosblink.judgement.checkers.facts import format_duration
@@ -97,11 +98,13 @@ def tagged(tag: str) -> set[str]:
 
 def tables(results: Results) -> dict[str, str]:
     """Return one table for each target, from the runs that have exactly the default experiments."""
-    default = tagged("default")
+    default = tagged(DEFAULT_TAG)
+    with_partitions = default | tagged(ONCE_TAG)  # earlier releases had none
     whole = [
         each
         for each in results
-        if {one.name for one in each.run.experiments} | {*each.run.plan.get("not_run", ())} == default
+        if {one.name for one in each.run.experiments} | {*each.run.plan.get("not_run", ())}
+        in (default, with_partitions)
     ]
     return {target: _table(mine) for target, mine in _grouped(whole, lambda each: each.run.target).items()}
 
