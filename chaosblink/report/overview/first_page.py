@@ -23,7 +23,9 @@ from chaosblink.signoff.figure_change import WORSE
 from chaosblink.signoff.signature import Decision
 
 MAX_FAULTS = 6
-"""The most faults on the first page. The default run has that many."""
+"""The most faults on the first page of a long run, or of one with a broken promise, whose rows are taller."""
+MAX_KEPT_FAULTS = 9
+"""A run that has kept its promises shows all its faults, up to this many. The default run has that many."""
 MAX_REASONS = 3
 """The most reasons or warnings that are listed in one place, unless more are about lost data."""
 _MAX_SKIPPED_NOTES = 2
@@ -37,11 +39,13 @@ def first_page_values(
     regressions = compared.changes_with(WORSE) if compared else []
     regression_counts = Counter(change.new.experiment for change in regressions if change.new)
     faults = sorted(summary.faults, key=lambda fault: _most_worrying_first(fault, regression_counts[fault.experiment]))
-    others = faults[MAX_FAULTS:]
+    all_fit = len(faults) <= MAX_KEPT_FAULTS and not any(map(_has_unkept_promise, faults))
+    shown = len(faults) if all_fit else MAX_FAULTS
+    others = faults[shown:]
     skipped = [*view.notes_on_skipped(summary)]
     waivers = decision.waivers if decision else []
     return {
-        "faults": faults[:MAX_FAULTS],
+        "faults": faults[:shown],
         "others": others,
         "others_not_kept": sum(map(_has_unkept_promise, others)),
         "about_others": _describe_others(others),
