@@ -243,7 +243,8 @@ def test_a_run_of_an_earlier_release_is_compared_and_signed(earlier_run, tmp_pat
 
 
 @pytest.mark.long
-def test_a_report_holds_one_round_while_it_reads_the_next(runs, monkeypatch):
+def test_the_report_of_a_large_run_holds_one_round_while_it_reads_the_next(runs, monkeypatch):
+    monkeypatch.setattr(round_folder, "_MAX_KEPT_RECORDS", 0)
     first = runs / "later" / EXPERIMENT / "round-01"
     for number in range(2, 6):
         shutil.copytree(first, first.with_name(f"round-0{number}"))
