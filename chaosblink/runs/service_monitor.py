@@ -21,8 +21,8 @@ from typing import Any
 from chaosblink.history import Operation, Tail, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
-from chaosblink.judgement.checkers.client_outage import outage_end
-from chaosblink.judgement.checkers.failures import client_label, errors_as_suffix
+from chaosblink.judgement.checkers.client_outage import outage_end, outage_of
+from chaosblink.judgement.checkers.failures import client_label, errors_as_suffix, spans_to_clock_ns
 from chaosblink.judgement.checkers.windows import (
     MAX_WINDOW_NS,
     MIN_GOOD_OPERATIONS,
@@ -128,8 +128,15 @@ class ServiceMonitor:
         return max((outage_end(client, fault_at) for client in self.clients()), default=fault_at)
 
     def calm_since(self, fault_over: int) -> int:
-        """Return the time (ns) by which the fault was over and every client had recovered once."""
-        return service.time_all_recovered(self.clients(), fault_over)
+        """Return the time (ns) by which the fault was over and every client had been back once.
+
+        Frequent relapses put off a client's first window, so the end of its first interruption counts too.
+        """
+        clients = self.clients()
+        all_spans = (spans_to_clock_ns(outage_of(client, fault_over).spans, fault_over) for client in clients)
+        first_ends = [spans[0][1] for spans in all_spans if spans]
+        all_recovered_at = service.time_all_recovered(clients, fault_over)
+        return min(all_recovered_at, max(first_ends, default=all_recovered_at))
 
     def reasons_to_expect_relapse(self, calm: int) -> list[str]:
         """Return why rare failures may still be coming after `calm` (ns), although each client has had its window."""

@@ -64,6 +64,14 @@ def test_a_second_interruption_prolongs_the_round(recording, outage, is_normal):
     assert recording.goes_on(("ok", 2)) == []
 
 
+def test_failures_that_put_off_the_first_window_are_relapses(recording):
+    recording.goes_on(("ok", 6))
+    fault_at = recording.now
+    recording.watch.note_fault(fault_at, fault_at)
+    assert recording.goes_on(("fail", 3), *[("ok", 2), ("fail", 0.1)] * 3, ("ok", 5.5)) == []
+    assert recording.watch.reasons_to_expect_relapse(recording.watch.calm_since(fault_at))
+
+
 def test_a_path_is_watched_for_three_seconds_after_the_undo(recording):
     recording.goes_on(("ok", 6))
     fault_at = recording.now
