@@ -41,8 +41,8 @@ def wait_for_recovery(context: RoundContext, fault: FaultTimes, undo_allowed_ns:
     recovery = None
     troubles = _wait_for_normal_service(context)
     if not troubles:
-        was_served_during_fault = undo_allowed_ns is not None and not recovers_after_undo
-        relapses_from = context.facts["in_doubt_since"] = _calm_since(context, was_served_during_fault)
+        relapses_from = _calm_since(context, was_held_until_served=undo_allowed_ns is not None)
+        context.facts["in_doubt_since"] = relapses_from
         have_ceased = True
         if reasons := monitor.reasons_to_expect_relapse(relapses_from):
             have_ceased = _wait_out_relapses(context, relapses_from, reasons)
@@ -69,11 +69,11 @@ def _wait_for_normal_service(context: RoundContext) -> list[str]:
     return remaining
 
 
-def _calm_since(context: RoundContext, was_served_during_fault: bool) -> int:
+def _calm_since(context: RoundContext, was_held_until_served: bool) -> int:
     """Return the time (ns) by which every client had recovered once from the last fault."""
     fault_events = [event for event in read_events(context.folder / TIMELINE) if event.kind == "fault"]
     # A fault is `bitten` when it has taken effect, and `reverted` when it has been undone.
-    changes = ("bitten",) if was_served_during_fault else ("bitten", "reverted")
+    changes = ("bitten",) if was_held_until_served else ("bitten", "reverted")
     last_change_ns = max(event.at for event in fault_events if event.data["event"] in changes)
     return context.background.monitor.calm_since(last_change_ns)
 
