@@ -75,7 +75,7 @@ def lasting_relapses(
 
 def reasons_to_keep_watching(clients: Collection[Client], injected_at: int, recovered_at: int) -> list[str]:
     """Return the reasons to watch these clients for longer."""
-    reasons = [str(relapses) for relapses in _ongoing_relapses(clients, injected_at, recovered_at, True)]
+    reasons = [str(each) for each in _ongoing_relapses(clients, injected_at, recovered_at, timeouts_count=True)]
     for client in clients:
         probes_an_application = client.path.startswith(USER_PATH_PREFIX) and client.is_prober
         if probes_an_application and (why := _too_few_good_requests(client, injected_at)):
