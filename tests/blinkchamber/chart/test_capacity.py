@@ -169,6 +169,7 @@ def test_up_refuses_limits_that_would_kill_its_servers(
     machine: MachineResources, why: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(machine_resources, "this_machine", lambda: machine)
+    monkeypatch.setattr(machine_resources, "measure_slowness", lambda: 1.0)  # a slow machine gets fewer parts
     monkeypatch.setattr(platform_life.local, "up", lambda *_: pytest.fail("it was brought up"))
     with pytest.raises(PlatformError, match=why):
         platform_life.bring_up("small", (), "auto", print)
