@@ -179,17 +179,17 @@ servers:
 
 # Every image, once. `chaosblink` replaces them by the `name=repository:tag` lines of an images.env.
 images:
-  postgresql: {repository: blinkchamber.test/postgresql, tag: "0.7.0"} # also contains PgPool
-  redis: {repository: blinkchamber.test/redis, tag: "0.7.0"}
-  openbao: {repository: blinkchamber.test/openbao, tag: "0.7.0"}
-  vault: {repository: blinkchamber.test/vault, tag: "0.7.0"} # this and the next only for vault.product=vault
-  backup-vault: {repository: blinkchamber.test/backup-vault, tag: "0.7.0"}
-  edge: {repository: blinkchamber.test/edge, tag: "0.7.0"}
-  identity: {repository: blinkchamber.test/identity, tag: "0.7.0"}
-  zitadel: {repository: blinkchamber.test/zitadel, tag: "0.7.0"} # only for zitadel.program
-  eventrelay: {repository: blinkchamber.test/eventrelay, tag: "0.7.0"}
+  postgresql: {repository: blinkchamber.test/postgresql, tag: "0.8.0"} # also contains PgPool
+  redis: {repository: blinkchamber.test/redis, tag: "0.8.0"}
+  openbao: {repository: blinkchamber.test/openbao, tag: "0.8.0"}
+  vault: {repository: blinkchamber.test/vault, tag: "0.8.0"} # this and the next only for vault.product=vault
+  backup-vault: {repository: blinkchamber.test/backup-vault, tag: "0.8.0"}
+  edge: {repository: blinkchamber.test/edge, tag: "0.8.0"}
+  identity: {repository: blinkchamber.test/identity, tag: "0.8.0"}
+  zitadel: {repository: blinkchamber.test/zitadel, tag: "0.8.0"} # only for zitadel.program
+  eventrelay: {repository: blinkchamber.test/eventrelay, tag: "0.8.0"}
   injector: {repository: hashicorp/vault-k8s, tag: "1.6.2"}
-  suite: {repository: blinkchamber.test/suite, tag: "0.7.0"}
+  suite: {repository: blinkchamber.test/suite, tag: "0.8.0"}
 imagePullPolicy: IfNotPresent
 imagePullSecrets: [] # names
 
