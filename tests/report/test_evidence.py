@@ -8,6 +8,7 @@ import pytest
 
 from chaosblink.components.advice import Failure
 from chaosblink.history import SERVER_STATES_EVENT, Event, WallClock, append_records
+from chaosblink.judgement.checkers.maintenance import MAINTENANCE
 from chaosblink.judgement.checkers.server_copies import WriteTally
 from chaosblink.products.redis.description import ADVICE
 from chaosblink.recording import traits
@@ -54,6 +55,13 @@ def test_replication_is_not_blamed_for_other_losses(writes, events, stores, inst
     assert instead in said
     assert f"{NEW} led at 12:00:05" in said
     assert "synchronous" not in said
+
+
+@pytest.mark.parametrize(("oldest_s", "is_blamed"), [(-3, False), (1, True)])
+def test_replication_is_not_blamed_for_writes_from_before_a_maintenance(oldest_s, is_blamed):
+    maintenance = Event(T0, MAINTENANCE, {"command": "helm upgrade", "before": {}})
+    said = told(losing([write(oldest_s), write(2)], [*FAILOVER, maintenance]))
+    assert ("synchronous_standby_names is empty" in said) == is_blamed
 
 
 @pytest.mark.parametrize(("fault", "waited", "named"), [("pause", 21, True), ("pause", 9, False), ("kill", 21, False)])

@@ -180,6 +180,9 @@ def _were_lost_with_victim(
     `store_lost` are the writes that the store of `leadership` lost. They are the same as `writes`, unless those are an
     application's, which can be tied to the store's loss only by their time.
     """
+    # A maintenance makes no replica lag before it begins. If earlier writes are gone, the data was left behind.
+    if maintenance_data(recorded) and any(op.end < recorded.fault_at - _NEAR_NS for op in store_lost):
+        return False
     returned_at, _ = _split_brain_after_return(recorded, leadership)
     victim_or_unknown = (*victims_of(recorded), "")
     unreplicated_at = [
