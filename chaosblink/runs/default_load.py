@@ -32,7 +32,7 @@ LOGINS_PER_SECOND = 6
 LOAD_BY_SPARE_CORES = {16: 176.0, 8: 88.0, 2: 44.0, 0.3: rates.USUAL_LOAD}
 """Locust's requests a second by the spare cores that they need. One process can send each of them."""
 LOW_LOAD, LOWEST_LOAD = 10.0, 4.0
-"""Locust's requests a second without spare cores, and on a machine below `_CORES_FOR_THE_LOW_LOAD`."""
+"""Locust's requests a second without spare cores; and below `_CORES_FOR_THE_LOW_LOAD`, or with a very costly hash."""
 _CORES_FOR_THE_LOW_LOAD = 0.5
 _CORES_FOR_A_BOOT = 4
 """On kind, a killed node boots again with all its pods. With fewer cores, that boot and the usual load do not fit."""
@@ -96,17 +96,15 @@ def _cores_for_usual_load(platform_cores: float, hash_ms: float) -> float:
 
 
 def _with_arrivals(chosen: Rates, cores: float, hash_ms: float, boot_takes_our_cores: bool) -> Rates:
-    """Return the rates with Locust's people arriving at a fixed rate, if the machine can compute their hashes."""
-    # The work of hashing grows with the load, so the low load tolerates a proportionally costlier hash.
-    too_costly_even_for_low_load = hash_ms * LOW_LOAD / rates.USUAL_LOAD > _COSTLIEST_HASH_MS
-    if too_costly_even_for_low_load:
-        return chosen
+    """Return the rates with Locust's people arriving at a fixed rate."""
 
     def with_arrival_rate(load: float, why_lower: str = "") -> Rates:
         return replace(chosen, people=load, lowered_because=why_lower if load < rates.USUAL_LOAD else "")
 
     if hash_ms > _COSTLIEST_HASH_MS:
-        return with_arrival_rate(LOW_LOAD, "the password hash is costly")
+        # The work of hashing grows with the load, so the low load tolerates a proportionally costlier hash.
+        fits_low_load = hash_ms * LOW_LOAD / rates.USUAL_LOAD <= _COSTLIEST_HASH_MS
+        return with_arrival_rate(LOW_LOAD if fits_low_load else LOWEST_LOAD, "the password hash is costly")
     if boot_takes_our_cores:
         return with_arrival_rate(LOW_LOAD, "a lost node boots again on the same cores")
     if "pace" in chosen.given:  # the settings overrule our estimate of the spare cores

@@ -79,7 +79,7 @@ def test_a_node_that_boots_on_our_few_cores_gets_room(machine, cores, load):
 
 @pytest.mark.parametrize(
     ("cores", "cost", "interval_ms", "load"),
-    [(2, "12", 800, 10), (8, "12", 800, 44), (8, "13", 1600, 10), (8, "14", 3200, 0)],
+    [(2, "12", 800, 10), (8, "12", 800, 44), (8, "13", 1600, 10), (8, "14", 3200, 4)],
 )
 def test_a_costly_password_hash_gets_fewer_logins(machine, cores, cost, interval_ms, load):
     machine(cores)
