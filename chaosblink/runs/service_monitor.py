@@ -22,7 +22,7 @@ from chaosblink.history import Operation, Tail, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
 from chaosblink.judgement.checkers.client_outage import outage_end, outage_of
-from chaosblink.judgement.checkers.failures import client_label, errors_as_suffix, spans_to_clock_ns
+from chaosblink.judgement.checkers.failures import client_label, errors_as_suffix
 from chaosblink.judgement.checkers.windows import (
     MAX_WINDOW_NS,
     MIN_GOOD_OPERATIONS,
@@ -133,7 +133,7 @@ class ServiceMonitor:
         Frequent relapses put off a client's first window, so the end of its first interruption counts too.
         """
         clients = self.clients()
-        all_spans = (spans_to_clock_ns(outage_of(client, fault_over).spans, fault_over) for client in clients)
+        all_spans = (outage_of(client, fault_over).clock_spans for client in clients)
         first_ends = [spans[0][1] for spans in all_spans if spans]
         all_recovered_at = service.time_all_recovered(clients, fault_over)
         return min(all_recovered_at, max(first_ends, default=all_recovered_at))

@@ -58,6 +58,17 @@ class Outage:
     spans: tuple[tuple[float, float], ...]
     """Start and end of each interruption, in ms after t0."""
     failures: Failures
+    t0: int
+
+    @property
+    def clock_spans(self) -> list[Span]:
+        """Start and end of each interruption, in ns of the run's clock."""
+        return spans_to_clock_ns(self.spans, self.t0)
+
+    @property
+    def failing_clock_spans(self) -> list[Span]:
+        """Start and end of each series of bad operations, in ns of the run's clock."""
+        return spans_to_clock_ns(self.failures.spans, self.t0)
 
     @property
     def ms(self) -> float:
@@ -113,13 +124,12 @@ def ms_to_judge(recorded: Round, bound: float, outage_ms: float, failing_ms: flo
 @computed_once
 def outage_of(client: Client, t0: int) -> Outage:
     """Measure the outage of any client after `t0` (ns)."""
-    return Outage(client.path, spans_to_ms_after(_interruption_spans(client, t0), t0), failures_after(client, t0))
+    return Outage(client.path, spans_to_ms_after(_interruption_spans(client, t0), t0), failures_after(client, t0), t0)
 
 
 def outage_end(client: Client, t0: int) -> int:
     """Return when (ns) a client's last interruption ended; `t0` if it had none."""
-    spans = spans_to_clock_ns(outage_of(client, t0).spans, t0)
-    return max((end for _, end in spans), default=t0)
+    return max((end for _, end in outage_of(client, t0).clock_spans), default=t0)
 
 
 def _interruption_spans(client: Client, t0: int) -> list[Span]:

@@ -15,7 +15,6 @@ from typing import Any
 from chaosblink.history import MAINTENANCE, store_of
 from chaosblink.judgement.checkers import client_outage, outage
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.failures import spans_to_clock_ns
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.leaders import leadership_of
 from chaosblink.judgement.checkers.rounds import T0, Round
@@ -110,15 +109,12 @@ def timing_clients(recorded: Round) -> list[Client]:
 
 def interruption_spans(clients: list[Client], t0: int) -> list[Span]:
     """Return the times (ns) after `t0` in which any of these clients was without service."""
-    return merge_spans(
-        span for client in clients for span in spans_to_clock_ns(client_outage.outage_of(client, t0).spans, t0)
-    )
+    return merge_spans(span for client in clients for span in client_outage.outage_of(client, t0).clock_spans)
 
 
 def _failure_spans(clients: list[Client], t0: int) -> list[Span]:
     """Return the times (ns) after `t0` in which operations of any of these clients were bad."""
-    failures = (client_outage.outage_of(client, t0).failures for client in clients)
-    return merge_spans(span for each in failures for span in spans_to_clock_ns(each.spans, t0))
+    return merge_spans(span for client in clients for span in client_outage.outage_of(client, t0).failing_clock_spans)
 
 
 @checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE)

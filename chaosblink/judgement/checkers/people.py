@@ -13,7 +13,6 @@ from chaosblink.history import Arrival
 from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.judgement.checkers.coverage import LOGIN_PATH
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.failures import spans_to_clock_ns
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.sent_load import describe_missing_arrivals
@@ -75,9 +74,8 @@ def login_outages(recorded: Round) -> list[Span]:
     spans: list[Span] = []
     for client in recorded.clients_for(LOGIN_PATH):
         outage = outage_of(client, t0)
-        without_service = spans_to_clock_ns(outage.spans, t0)
-        failing = spans_to_clock_ns(outage.failures.spans, t0)
-        spans += [(start, end) for start, end in without_service if ns_covered_by(failing, start, end)]
+        failing = outage.failing_clock_spans
+        spans += [(start, end) for start, end in outage.clock_spans if ns_covered_by(failing, start, end)]
     return merge_spans(spans)
 
 

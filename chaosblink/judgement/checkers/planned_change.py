@@ -18,7 +18,6 @@ from statistics import median
 
 from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.judgement.checkers.facts import Fact, What
-from chaosblink.judgement.checkers.failures import spans_to_clock_ns
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, ns_to_ms, unknown
 from chaosblink.judgement.checkers.late_clients import client_stalls, describe_disturbance
 from chaosblink.judgement.checkers.rounds import T0, Round, superseded_round_numbers
@@ -149,11 +148,10 @@ def _downtime_of_round(folder: Path, paths: tuple[str, ...]) -> _Downtime | None
     if not all(outage.failures.recovered for outage in outages):
         return None
     if recorded.rules.counts_held_requests:  # operations that hang count as downtime
-        spans_by_path = [outage.spans for outage in outages]
+        spans_by_path = [outage.clock_spans for outage in outages]
     else:  # older releases counted only those that failed
-        spans_by_path = [outage.failures.spans for outage in outages]
-    # The worst client's interruptions, on the clock of the machine's recording, so that we can intersect the two.
-    downtime = max((spans_to_clock_ns(spans, recorded.t0) for spans in spans_by_path), key=total_ms)
+        spans_by_path = [outage.failing_clock_spans for outage in outages]
+    downtime = max(spans_by_path, key=total_ms)  # that of the worst client
     return _Downtime(
         ms=total_ms(downtime),
         slow_or_stalled_ms=ns_to_ms(ns_in_common(slow_or_stalled_spans(recorded), downtime)),

@@ -14,7 +14,6 @@ from statistics import fmean
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.client_outage import outage_of
 from chaosblink.judgement.checkers.facts import join_names
-from chaosblink.judgement.checkers.failures import spans_to_clock_ns
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.slowness import Slowness, slow_or_stalled_spans
 from chaosblink.judgement.checkers.spans import merge_spans
@@ -80,7 +79,7 @@ def downtime_graph(recorded: Round, axis: TimeAxis, in_focus: Collection[str]) -
             bars[f"{label}; {len(failed):,} of {len(client.operations):,} failed"] = {
                 _SERVED: merge_spans(((op.start, op.end) for op in client.operations), usual_pause_ns),
                 _FAILED: merge_spans(failed),
-                _DOWN: spans_to_clock_ns(outage.spans, axis.t0),
+                _DOWN: outage.clock_spans,
             }
 
     def draw(canvas: Canvas) -> None:
