@@ -34,6 +34,8 @@ from chaosblink.report.wording import counted, experiment_title, promise_sentenc
 from chaosblink.system import version
 from chaosblink.system.subject import abbreviate_commit
 
+_PLACES = {"local": "on one machine", "kubernetes": "in a cluster"}
+"""Where BlinkChamber ran, by the run's target. The target of a platform file is its own name."""
 _MAX_NAMES = 20
 """The most names that are listed for one reason why they were not run."""
 
@@ -172,7 +174,7 @@ def _coverage(judged: JudgedRun) -> Coverage:
 def headline_facts(summary: Summary) -> list[str]:
     """Return the facts beside the verdict, in the order in which they matter."""
     rounds = f"{counted(summary.rounds, 'round')} in " if summary.rounds else ""
-    facts = [f"{rounds}{summary.duration}", f"target {summary.target}"]
+    facts = [f"{rounds}{summary.duration}", _PLACES.get(summary.target, f"servers: {summary.target}")]
     if summary.subject:
         facts.append(f"tested {abbreviate_commit(summary.subject)}")
     if summary.commit and summary.subject.startswith(summary.commit):
