@@ -4,7 +4,7 @@ import asyncio
 import json
 import subprocess
 import sys
-import threading
+import time
 from contextlib import suppress
 from types import SimpleNamespace
 
@@ -111,7 +111,7 @@ def test_a_session_with_a_short_idle_time_is_renewed(provider, watched):
 def test_a_session_that_has_expired_is_not_lost(provider, watched, limits, said):
     vars(provider).update(limits, idle_s=1)
     watched.begin()
-    threading.Event().wait(1.1)  # the lifetime itself
+    time.sleep(1.1)  # the lifetime itself
     assert kept(watched).startswith(said)
 
 
@@ -204,6 +204,6 @@ def test_check_quotes_the_provider_after_one_try(provider, route, error, words, 
 
 def test_a_slow_password_check_is_not_blamed_on_the_network(provider, route, monkeypatch):
     monkeypatch.setattr(trial, "LOGIN_WITHIN_S", 1)
-    monkeypatch.setattr(provider, "_log_in", lambda _: (threading.Event().wait(3), (500, {}))[1])
+    monkeypatch.setattr(provider, "_log_in", lambda _: (time.sleep(3), (500, {}))[1])
     [line], _ = trial.try_all_logins(route)
     assert line.endswith("the provider is reachable, but the step `token` got no answer in 1 s")

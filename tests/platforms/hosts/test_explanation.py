@@ -1,8 +1,8 @@
 """With real servers, the report names the setting that an outage waited for, and no setting for another delay."""
 
 import shutil
+import time
 from concurrent.futures import ThreadPoolExecutor
-from threading import Event
 
 import pytest
 import redis
@@ -60,7 +60,7 @@ def test_no_setting_is_blamed_while_the_sentinels_lack_a_quorum(tmp_path, caches
     def without_quorum():
         with redis.Redis(*sentinels[0]) as link:
             until(lambda: link.sentinel_masters()["mymaster"]["is_sdown"], 300, "the master is killed", every=0.05)
-        Event().wait(8)  # the delay with another cause
+        time.sleep(8)  # the delay with another cause
         set_all(sentinels, "quorum", 2)
 
     set_all(sentinels, "quorum", 4)

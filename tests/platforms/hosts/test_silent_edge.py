@@ -4,7 +4,6 @@ import re
 import shutil
 import signal
 import subprocess
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
@@ -124,7 +123,7 @@ def test_advised_clients_leave_a_silent_edge_and_stock_clients_hang(machines, ed
         call(*nft, "table inet silent { chain in { type filter hook input priority 0; policy drop; }; }")
         try:
             asked = [{name: threads.submit(seconds_until_served, ask) for name, ask in each.items()} for each in both]
-            threading.Event().wait(HANGS_S)  # the planned length of the fault
+            time.sleep(HANGS_S)  # the planned length of the fault
             advised, stock = ({name: one.result() for name, one in each.items() if one.done()} for each in asked)
         finally:
             call(*nft, "delete table inet silent")
