@@ -93,6 +93,16 @@ def job_living(seconds: int) -> Changes:
     return ORDINARY_JOB | {"spec: {template: {spec:": f"spec: {{ttlSecondsAfterFinished: {seconds}, template: {{spec:"}
 
 
+def secret(name: str, key: str, annotations: str = "") -> Changes:
+    metadata = f"{{name: {name}, annotations: {{{annotations}}}}}"
+    return added(f"{{apiVersion: v1, kind: Secret, metadata: {metadata}, stringData: {{{key}: x}}}}")
+
+
+def job_with(key: str, hook: str = "pre-upgrade") -> Changes:
+    variable = f"{{name: A, valueFrom: {{secretKeyRef: {{name: job, key: {key}}}}}}}"
+    return {"hook: post-install": f"hook: {hook}", "app:1,": f"app:1, env: [{variable}],"}
+
+
 def chart(folder: Path, changes: Changes) -> Path:
     manifests = SOUND
     for old, new in changes.items():
@@ -134,10 +144,14 @@ HARMFUL: list[tuple[str, str, Changes, Changes]] = [
     ("upgrade-rollout", "replaces Deployment login", {}, {"{name: login}\nspec": "{name: id}\nspec"}),
     (
         "upgrade-hooks",
-        "needs the Secret keys",
+        "needs the Secret tls2",
         {},
-        {"{name: keys},": "{name: keys, annotations: {helm.sh/hook: pre-install}},"},
+        {"vault-tls": "tls2"} | secret("tls2", "a", "helm.sh/hook: pre-install"),
     ),
+    ("upgrade-hooks", "needs the Secret job, which Helm adds only after", {}, secret("job", "a") | job_with("a")),
+    ("upgrade-hooks", "the key b of the Secret job", secret("job", "a"), secret("job", "b") | job_with("b")),
+    ("upgrade-deletions", "keys, which has become a hook", {}, keys_annotated("helm.sh/hook: pre-install")),
+    ("upgrade-deletions", "has become a hook", {}, keys_annotated("helm.sh/hook: 'pre-install,pre-upgrade'")),
     ("upgrade-render", "no way", {}, {"# Redis": '{{ if .Release.IsUpgrade }}{{ fail "no way" }}{{ end }}'}),
     ("postgresql-major", "from PostgreSQL 16 to 17", {}, {"-pg16": "-pg17"}),
     ("postgresql-major", "Cluster pg goes", cnpg("pg", "16.4"), cnpg("pg", "17.2")),
@@ -203,6 +217,9 @@ HARMLESS: list[tuple[Changes, Changes]] = [
     (redis("redis:7.2.8"), redis("valkey:9.0")),
     ({"3 # Vault": "5"}, {}),
     (db_user(999), db_user(1001, init_script("chown -R 1001 /data"))),
+    (secret("job", "a"), secret("job", "a") | job_with("a")),
+    (secret("job", "a") | job_with("a", "post-install"), {}),
+    ({}, keys_annotated("helm.sh/hook: 'pre-install,pre-upgrade', helm.sh/resource-policy: keep")),
 ]
 
 

@@ -31,6 +31,7 @@ from chaosblink.recording.chart_results import WILL_IT_UPGRADE
 
 SALTED_HASH = re.compile(r"\$2[aby]\$\d\d\$")
 """The output of bcrypt, which differs each time for the same password."""
+_HOOK = r"helm\.sh/hook(?!-)"
 
 
 @chart_rule(
@@ -97,11 +98,17 @@ def _lasting_secrets(upgrade: Upgrade) -> Iterator[tuple[Container, Value, Value
 )
 def deletions(upgrade: Upgrade) -> ChartFindings:
     users = _users_of_objects(upgrade)
-    now_hooks = {(hook.kind, hook.name) for hook in upgrade.skipped_hooks}
+    hooks = [*upgrade.skipped_hooks, *(one for one in upgrade.after.objects if one.hooks)]
+    now_hooks = {(hook.kind, hook.name): hook for hook in hooks}
     for old in upgrade.deleted_objects():
-        if old.kind == "PersistentVolumeClaim" or (old.kind, old.name) in now_hooks:  # the next two rules report these
+        if old.kind == "PersistentVolumeClaim":  # `upgrade-volumes` reports it
             continue
-        if user := users.get((old.kind, old.namespace, old.name)):
+        user = users.get((old.kind, old.namespace, old.name))
+        if user and (hook := now_hooks.get((old.kind, old.name))):
+            why = f"Helm deletes the {old}, which has become a hook, and which {user} still needs"
+            fix = "keep it an ordinary object; if a hook needs it too, make a copy with another name"
+            yield Violation(why, fix, at_fault=hook, settings=(_HOOK,))
+        elif user:
             why = f"Helm deletes the {old}, which {user} still needs"
             maker = _possible_maker(upgrade, old)
             yield Undecided(f"{why}; {maker} may make it again") if maker else Violation(why, at_fault=user.object)
@@ -116,6 +123,8 @@ def _users_of_objects(upgrade: Upgrade) -> dict[tuple[str, str, str], Workload]:
     """Return one new workload for each object that is needed, by the object's kind, namespace and name."""
     users: dict[tuple[str, str, str], Workload] = {}
     for workload, addresses in upgrade.after.addresses.items():
+        if workload.object.hooks and "post-upgrade" not in workload.object.hooks:  # it does not run after the deletions
+            continue
         users |= {(kind, workload.namespace, name): workload for kind, name, _ in workload.references()}
         users |= {("Service", one.namespace, one.service): workload for one in addresses if one.is_alone}
     return users
@@ -143,16 +152,32 @@ def _ports(service: Object) -> set[int]:
     "The upgrade creates every object that the new pods need",
     effect="those pods never start",
     fix="keep the object's earlier name, or add `pre-upgrade` to its hooks",
-    settings=(r"helm\.sh/hook(?!-)",),
+    settings=(_HOOK,),
 )
 def hooks(upgrade: Upgrade) -> ChartFindings:
     skipped = {(hook.kind, hook.name): hook for hook in upgrade.skipped_hooks}
     for workload in upgrade.after.workloads:
         for kind, name, _ in workload.references():
             if hook := skipped.get((kind, name)):
-                is_installed = upgrade.after.find(kind, workload.namespace, name)
+                is_new = not upgrade.before.find(kind, workload.namespace, name)
                 why = f"{workload} needs the {hook}, a new hook that Helm does not run in an upgrade"
-                yield HOLDS if is_installed else Violation(why, at_fault=hook)
+                yield Violation(why, at_fault=hook) if is_new else HOLDS
+        if "pre-upgrade" in workload.object.hooks:
+            yield from _check_early_hook(upgrade, workload)
+
+
+def _check_early_hook(upgrade: Upgrade, hook: Workload) -> ChartFindings:
+    """Check that a pre-upgrade hook can start with the ordinary objects of the earlier version."""
+    for kind, name, key in hook.references():
+        old, new = (release.find(kind, hook.namespace, name) for release in (upgrade.before, upgrade.after))
+        if not new or new.hooks:
+            continue
+        if old and (key in content_of(old) or key not in content_of(new)):
+            yield HOLDS
+        else:
+            needed = f"the key {key} of the {new}" if old else f"the {new}"
+            why = f"the pre-upgrade hook {hook} needs {needed}, which Helm adds only after that hook"
+            yield Violation(why, "add that in an earlier release, or give the hook a copy that is an earlier hook")
 
 
 @chart_rule(

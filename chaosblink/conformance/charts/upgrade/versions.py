@@ -69,9 +69,11 @@ class Upgrade:
         return ChartFiles.read(self._renderer.path).asked_apis
 
     def deleted_objects(self) -> Iterator[Object]:
-        """Yield the objects that Helm deletes, because the new version lacks them."""
+        """Yield the objects that Helm deletes, because the new version lacks them or has them only as hooks."""
         for old in self.before.objects:
-            stays = old.hooks or is_protected(old) or self.after.find(old.kind, old.namespace, old.name)
+            new = self.after.find(old.kind, old.namespace, old.name)
+            in_cluster = new if new and "pre-upgrade" in new.hooks else old  # Helm runs that hook first
+            stays = old.hooks or is_protected(in_cluster) or (new and not new.hooks)
             if not stays and text_at(old.data, "apiVersion"):
                 yield old
 
