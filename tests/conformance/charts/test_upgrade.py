@@ -20,6 +20,8 @@ WITHOUT_KEYS = {
     "{apiVersion: v1, kind: Secret, metadata: {name: keys}": "# ",
     "value: a}": "valueFrom: {secretKeyRef: {name: keys, key: redis}}}",  # the Sentinels' password
 }
+ROUTE = "metadata: {name: door}, spec: {defaultBackend: {service: {name: web, port: {number: 80} } } }"
+INGRESS = {"items:\n": f"items:\n  - {{apiVersion: networking.k8s.io/v1, kind: Ingress, {ROUTE} }}\n"}
 OLD_API = {"policy/v1,": "policy/v1beta1,"}
 
 
@@ -101,6 +103,21 @@ def secret(name: str, key: str, annotations: str = "") -> Changes:
 def job_with(key: str, hook: str = "pre-upgrade") -> Changes:
     variable = f"{{name: A, valueFrom: {{secretKeyRef: {{name: job, key: {key}}}}}}}"
     return {"hook: post-install": f"hook: {hook}", "app:1,": f"app:1, env: [{variable}],"}
+
+
+def service(fields: str = "", name: str = "web", app: str = "login") -> Changes:
+    """Return a Service for ZITADEL's pods, which declare the port `http`."""
+    spec = f"{{selector: {{app: {app}}}, ports: [{{{fields or 'port: 80, targetPort: http'}}}]}}"
+    manifest = f"{{apiVersion: v1, kind: Service, metadata: {{name: {name}}}, spec: {spec}}}"
+    return {"args: [start]": "args: [start]\n          ports: [{name: http, containerPort: 8080}]"} | added(manifest)
+
+
+def proxy(image: str, strategy_type: str) -> Changes:
+    """Return a pooler, to which ZITADEL connects."""
+    pod = f"{{metadata: {{labels: {{app: pool}}}}, spec: {{containers: [{{name: pool, image: '{image}'}}]}}}}"
+    spec = f"{{replicas: 2, strategy: {{type: {strategy_type}}}, template: {pod} }}"
+    manifest = f"{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: pool}}, spec: {spec} }}"
+    return added(manifest) | {"{app: db, role: primary}": "{app: pool}"}
 
 
 def chart(folder: Path, changes: Changes) -> Path:
@@ -188,6 +205,13 @@ HARMFUL: list[tuple[str, str, Changes, Changes]] = [
     ("vault-migration", "from file to raft", {'storage "raft"': 'storage "file"'}, {}),
     ("vault-voters", "from 7 servers to 3", {"3 # Vault": "7"}, {}),
     ("postgresql-owner", "user 1001, but its data belongs to 999", db_user(999), db_user(1001)),
+    ("upgrade-deletions", "db-primary, but the running pods of Deployment login", {}, {"db-primary": "db-rw"}),
+    ("upgrade-deletions", "web, but the Ingress door", service() | INGRESS, service(name="id") | INGRESS),
+    ("upgrade-deletions", "port 80, but the Ingress", service() | INGRESS, service("port: 8080") | INGRESS),
+    ("upgrade-deletions", "web selects no pod any more", service(), service(app="other")),
+    ("upgrade-deletions", "leads its port 80 to www", service(), service("port: 80, targetPort: www")),
+    ("upgrade-deletions", "none of the running pods", {}, {"{app: db": "{part: data, app: db"}),
+    ("upgrade-rollout", "of Deployment pool", proxy("pgpool:4", "Recreate"), proxy("pgpool:5", "Recreate")),
 ]
 NAMED_BY_REVISION = ORDINARY_JOB | {"name: migrate": "name: 'migrate-{{ .Release.Revision }}'"}
 INSTALLED_ONCE = RANDOM | {"{name: keys},": "{name: keys, annotations: {helm.sh/hook: pre-install}},"}
@@ -220,6 +244,8 @@ HARMLESS: list[tuple[Changes, Changes]] = [
     (secret("job", "a"), secret("job", "a") | job_with("a")),
     (secret("job", "a") | job_with("a", "post-install"), {}),
     ({}, keys_annotated("helm.sh/hook: 'pre-install,pre-upgrade', helm.sh/resource-policy: keep")),
+    (service() | INGRESS, service("port: 80, targetPort: 8080") | INGRESS),
+    (proxy("pgpool:4", "RollingUpdate"), proxy("pgpool:5", "RollingUpdate")),
 ]
 
 
@@ -250,6 +276,8 @@ def test_a_harmless_upgrade_is_clean(upgrade, before: Changes, after: Changes) -
         ),
         ({}, {"{name: keys, key: master}": "{name: outside, key: master}"}),
         (claim("a", "1Gi"), claim("a", "1Gi") | {"spec: {resources": "spec: {storageClassName: fast, resources"}),
+        (service(), service(name="id")),
+        (service(), service("port: 80, targetPort: 8081")),
     ],
 )
 def test_a_change_that_cannot_be_judged_does_not_pass(upgrade, before: Changes, after: Changes) -> None:
@@ -257,9 +285,9 @@ def test_a_change_that_cannot_be_judged_does_not_pass(upgrade, before: Changes, 
 
 
 def test_a_clean_answer_names_what_it_does_not_see_and_points_to_the_run(upgrade) -> None:
-    answer = upgrade({}, {"name: vault-active}": "name: vault-leader}"})
+    answer = upgrade(service("port: 9090"), {})
     assert answer.code == 0
-    assert "whether a client still uses the Service vault-active, which Helm deletes" in answer.stored["not_examined"]
+    assert "whether it harms a client that Helm deletes the Service web" in answer.stored["not_examined"]
     assert "does not see clients outside the chart" in answer.stored["answer"]
     assert "only a run can say yes" in answer.text
 

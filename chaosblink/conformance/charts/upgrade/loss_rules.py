@@ -15,17 +15,19 @@ from collections.abc import Iterator
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts.container_settings import Value
 from chaosblink.conformance.charts.leaders import has_peers
-from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, mappings_at, text_at
+from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, text_at
 from chaosblink.conformance.charts.references import SECRET, content_of
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
     ChartFindings,
+    ChartRelease,
     Undecided,
     Violation,
     chart_rule,
     whole_name_pattern,
 )
+from chaosblink.conformance.charts.upgrade import service_changes
 from chaosblink.conformance.charts.upgrade.versions import Upgrade, claims_of
 from chaosblink.recording.chart_results import WILL_IT_UPGRADE
 
@@ -92,7 +94,7 @@ def _lasting_secrets(upgrade: Upgrade) -> Iterator[tuple[Container, Value, Value
 @chart_rule(
     "upgrade-deletions",
     WILL_IT_UPGRADE,
-    "The upgrade deletes nothing that the new pods still need",
+    "The upgrade deletes nothing that pods or clients still need",
     effect="a pod without its object does not start again, and a client without its Service cannot connect",
     fix="keep the object, or first release a version that gives it `helm.sh/resource-policy: keep`",
 )
@@ -113,10 +115,10 @@ def deletions(upgrade: Upgrade) -> ChartFindings:
             maker = _possible_maker(upgrade, old)
             yield Undecided(f"{why}; {maker} may make it again") if maker else Violation(why, at_fault=user.object)
         elif old.kind == "Service":
-            yield Unexamined(f"whether a client still uses the {old}, which Helm deletes")
+            yield from service_changes.check_deleted(upgrade, old)
     for old, new in upgrade.kept_objects():
-        for port in sorted(_ports(old) - _ports(new)) if new.kind == "Service" else ():
-            yield Unexamined(f"whether a client still uses the port {port}, which the {new} loses")
+        if new.kind == "Service":
+            yield from service_changes.check_kept(upgrade, old, new)
 
 
 def _users_of_objects(upgrade: Upgrade) -> dict[tuple[str, str, str], Workload]:
@@ -140,10 +142,6 @@ def _possible_maker(upgrade: Upgrade, deleted: Object) -> Object | None:
         if any("kubectl" in one.searchable_text and re.search(name, one.searchable_text) for one in job.containers):
             return job.object
     return None
-
-
-def _ports(service: Object) -> set[int]:
-    return {int_at(port, "port") for port in mappings_at(service.spec, "ports")}
 
 
 @chart_rule(
@@ -214,6 +212,19 @@ def rollout(upgrade: Upgrade) -> ChartFindings:
         least_pods = 2 if is_a_store else 1
         if old.workload.object.kind == "Deployment" and old.workload.replicas >= least_pods:
             yield _check_replacement(old.workload, new)
+    for proxy in _proxies(upgrade.before):
+        later = upgrade.after.find("Deployment", proxy.namespace, proxy.name)
+        if later and (containers := upgrade.after.workload_of[later].containers):
+            yield _check_replacement(proxy, containers[0])
+
+
+def _proxies(release: ChartRelease) -> list[Workload]:
+    """Return the Deployments through which the release's own clients reach a known kind of server."""
+    addresses = [address for used in release.addresses.values() for address in used if address.server_kind]
+    services = dict.fromkeys(filter(None, (address.find_service(release) for address in addresses)))
+    behind = dict.fromkeys(workload for service in services for workload in release.selected_by(service))
+    running = [workload for workload in behind if workload.object.kind == "Deployment" and workload.replicas]
+    return [workload for workload in running if all(one.is_proxy_or_exporter for one in workload.containers)]
 
 
 def _check_replacement(old: Workload, server: Container) -> Violation | Unexamined | None:
