@@ -155,3 +155,10 @@ def test_what_cannot_be_rendered_exactly_is_no_pass(ask, checkout: Path, objects
     (unread,) = (rule["why"] for rule in answer.stored["rules"] if rule["status"] != "pass")
     assert unread.startswith(f"the {objects[0]['kind']} shop was not read, because ")
     assert why in unread
+
+
+@pytest.mark.parametrize("name", [".argocd-source.yaml", ".argocd-source-shop.yaml"])
+def test_argos_parameters_in_the_charts_folder_are_not_dropped(ask, checkout: Path, name: str) -> None:
+    (checkout / "charts/shop" / name).write_text("helm: {parameters: [{name: voters, value: '2'}]}")
+    answer = ask("--manifests", committed(checkout, [*application({}), *filter(None, yaml.safe_load_all(SOUND))]))
+    assert answer.stored["verdict"] == "INCONCLUSIVE"

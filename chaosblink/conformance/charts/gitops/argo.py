@@ -47,6 +47,9 @@ def _chart_of(application: Object, source: Source, by_ref: dict[str, Source]) ->
         chart = chart_in_repository(text_at(source, "repoURL"), name, text_at(source, "targetRevision"))
     else:
         chart = _checkout_of(application, source).chart(text_at(source, "path"))
+        for overrides in (".argocd-source.yaml", f".argocd-source-{application.name}.yaml"):
+            if Path(chart.source, overrides).exists():
+                raise CannotRenderError(f"BlinkChaos does not apply the parameters in its chart's {overrides}")
     files = [_values_file(application, source, as_text(file), by_ref) for file in list_at(helm, "valueFiles")]
     parameters = mappings_at(helm, "parameters")
     chart = replace(
