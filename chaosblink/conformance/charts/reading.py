@@ -277,7 +277,7 @@ def _apply_value_rules(
     release: ChartRelease,
     places: ValuePlaces | None,
     off: Mapping[str, str],
-    baseline: Baseline | None = None,
+    baseline: Baseline | None,
 ) -> list[ChartResult | None]:
     """Apply both rules about values. Turning off the first turns off both, so that no further render is needed."""
     if reason := off.get(value_rules.unread.name):
@@ -285,9 +285,10 @@ def _apply_value_rules(
     search = None if reason else ValueSearch(renderer, release, places or ValuePlaces(renderer))
     rules = _rules_for(DO_VALUES_MATTER)
     results = [rule.apply(search, off) for rule in rules]
-    if not (baseline and _findings(results)):  # the same search in the earlier version would take as long again
+    if not (baseline and search and _findings(results)):  # the search in the earlier version would take as long again
         return results
-    old = _findings(_apply_value_rules(baseline.renderer, baseline.release, None, off))
+    shared = search.shared_with(ValueSearch(baseline.renderer, baseline.release, ValuePlaces(baseline.renderer)))
+    old = _findings([rule.apply(shared, off) for rule in rules])
     return [rule.apply(search, off, old=old.get(rule.name, ())) for rule in rules]
 
 

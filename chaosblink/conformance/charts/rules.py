@@ -94,7 +94,7 @@ class ChartSupport:
     lasting_secrets: Mapping[str, Callable[[Container], Mapping[str, Value]]] = field(default_factory=dict)
     """For each kind of server, returns the secrets that its stored data or its running peers depend on."""
     lasting_names: Mapping[str, Callable[[Container], Mapping[str, Value]]] = field(default_factory=dict)
-    """For each kind of server, returns the names of the users and databases that its first start has set up."""
+    """For each kind of server, returns the names of the users, databases and clusters that its first start sets."""
     data_folders: Mapping[str, Callable[[Container], str]] = field(default_factory=dict)
     """For each kind of server, returns the folder of its data; nothing if the manifests do not name it."""
     images: tuple[str, ...] = ()

@@ -103,7 +103,7 @@ def images(release: ChartRelease) -> ChartFindings:
         for container in workload.all_containers:
             if _BITNAMI_IMAGE.fullmatch(text_at(container.spec, "image")) and container.tag != "latest":
                 name = f"bitnami/{container.image}"
-                yield Violation(f"{workload} uses a version of {name}", settings=(whole_name_pattern(name),))
+                yield Violation(f"{workload} uses {name}:{container.tag}", settings=(whole_name_pattern(name),))
 
 
 @chart_rule(

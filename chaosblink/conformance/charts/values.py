@@ -13,6 +13,7 @@ a value so that it can be recognized in the render.
 
 from __future__ import annotations
 
+import copy
 import re
 from collections.abc import Iterator
 from functools import cached_property
@@ -124,6 +125,14 @@ class ValueSearch:
     def ineffective(self) -> list[Key]:
         """The keys that change nothing, in the order in which they are written."""
         return [key for key in self.written if key in self._no_effect.proven and key not in self.excused]
+
+    def shared_with(self, earlier: ValueSearch) -> ValueSearch:
+        """Return this search with only those ineffective keys that an earlier version has with the same value."""
+        shared = copy.copy(self)
+        shared.release = earlier.release
+        old = {key: earlier.written[key] for key in earlier.ineffective} if earlier.prober.is_repeatable else {}
+        shared.ineffective = [key for key in self.ineffective if old.get(key) == self.written[key]]
+        return shared
 
     @cached_property
     def excused(self) -> dict[Key, str]:

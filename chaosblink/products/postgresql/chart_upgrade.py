@@ -9,7 +9,7 @@ import re
 
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts.container_settings import Value
-from chaosblink.conformance.charts.objects import text_at
+from chaosblink.conformance.charts.objects import mapping_at, text_at
 from chaosblink.conformance.charts.release import Container
 from chaosblink.conformance.charts.rules import HOLDS, Undecided, Violation
 
@@ -21,6 +21,8 @@ _PREFIX = "(POSTGRES(QL)?|PATRONI|REPMGR)(_POSTGRES|_SUPERUSER|_REPLICATION|_REW
 """How the variables begin from which the usual images create users and databases at their first start."""
 _DATA_DIR = re.compile(r"""\bdata_dir(?:ectory)?["']? *[:=] *["']?(/[^\s"',}]*)""")
 """The data's folder in the configuration of Patroni or PostgreSQL."""
+_SCOPE = re.compile(r"""(?m)^scope: *["']?([\w.-]+)""")
+"""The cluster's name in Patroni's configuration. A server with another one forms a second cluster."""
 
 
 def check_major_version(old: Container, new: Container) -> Violation | Undecided | None:
@@ -30,6 +32,8 @@ def check_major_version(old: Container, new: Container) -> Violation | Undecided
     earlier, later = _major(old), _major(new)
     if not (earlier and later):
         return Undecided(f"{new} gets another image, and the images' names do not tell PostgreSQL's major version")
+    if earlier == later and ("alpine" in _image(old)) != ("alpine" in _image(new)):
+        return Undecided(f"{new} changes to or from Alpine, which may sort text differently and so corrupt indexes")
     if earlier == later:
         return HOLDS
     change = f"{new} goes from PostgreSQL {earlier} to {later}"
@@ -74,8 +78,16 @@ def passwords(server: Container) -> dict[str, Value]:
 
 
 def names(server: Container) -> dict[str, Value]:
-    """Return the names of the users and databases that a server creates at its first start."""
-    return _set_up_once(server, "_(USER(NAME)?|DB(_?NAME)?|DATABASE)")
+    """Return the names of the users and databases that a server creates at its first start, and of its cluster."""
+    found = _set_up_once(server, "_(USER(NAME)?|DB(_?NAME)?|DATABASE)")
+    scopes = [server.variable("(PATRONI_)?SCOPE"), *_SCOPE.findall("\n".join(server.file_texts.values()))]
+    if "patroni" in server.searchable_text.lower() or "spilo" in server.image:
+        found["scope"] = Value(next(filter(None, scopes), ""), "Patroni's `scope`")
+    if initdb := mapping_at(server.workload.custom_resource, "spec", "bootstrap", "initdb"):
+        database = text_at(initdb, "database") or "app"
+        found["database"] = Value(database, "`initdb.database`")
+        found["owner"] = Value(text_at(initdb, "owner") or database, "`initdb.owner`")
+    return found
 
 
 def _set_up_once(server: Container, ending: str) -> dict[str, Value]:

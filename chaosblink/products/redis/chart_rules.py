@@ -52,6 +52,7 @@ CHART_SUPPORT = ChartSupport(
     repairs=repairs_for,
     need_a_majority=("sentinel",),
     lasting_secrets={"redis": chart_upgrade.passwords},
+    lasting_names={"sentinel": chart_upgrade.master_name},
     data_folders={"redis": chart_upgrade.data_folder},
     images=("redis(-stack(-server)?)?", "valkey", "keydb"),
 )
@@ -326,10 +327,11 @@ def service(release: ChartRelease) -> ChartFindings:
     "redis-format",
     WILL_IT_UPGRADE,
     "The new Redis can read the data of the old one",
-    effect="a replaced server can load neither its own file nor a copy from the old master",
+    effect="a replaced server does not get its data back",
     fix="keep the version, or move the keys to new, empty servers",
     usual_key="image.tag",
 )
 def data_format(upgrade: Upgrade) -> ChartFindings:
     for old, new in upgrade.kept_servers("redis"):
         yield chart_upgrade.check_format(old, new)
+        yield chart_upgrade.check_file(old, new)

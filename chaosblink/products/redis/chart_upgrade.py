@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 
 from chaosblink.conformance.charts.container_settings import Value
+from chaosblink.conformance.charts.objects import text_at
 from chaosblink.conformance.charts.release import Container
-from chaosblink.conformance.charts.rules import HOLDS, Violation, pod_count
+from chaosblink.conformance.charts.rules import HOLDS, Undecided, Violation, pod_count
 from chaosblink.conformance.charts.upgrade.versions import share_a_claim
 from chaosblink.products.redis.chart_settings import setting
 
@@ -18,6 +19,11 @@ _RDB_FORMATS = {
 _LAST_SHARED_FORMAT = 11
 """Valkey refuses Redis's formats after this one."""
 _ANY_MINOR = 99
+_FILE_NAMES = {
+    False: {"dbfilename": "dump.rdb"},
+    True: {"appenddirname": "appendonlydir", "appendfilename": "appendonly.aof"},
+}
+"""The settings that name the file which a server loads, with their defaults, by whether `appendonly` is on."""
 
 
 def data_folder(server: Container) -> str:
@@ -34,6 +40,12 @@ def passwords(server: Container) -> dict[str, Value]:
         return in_variables  # then `requirepass` is usually a placeholder
     written = setting(server, "requirepass")
     return {"requirepass": Value(written, "`requirepass`")} if written and "$" not in written else {}
+
+
+def master_name(sentinel: Container) -> dict[str, Value]:
+    """Return the name under which a Sentinel watches its master. Its peers and its clients ask for that name."""
+    name = (setting(sentinel, "sentinel monitor") or "").partition(" ")[0]
+    return {"monitor": Value(name, "the master's name in `sentinel monitor`")}
 
 
 def _has_peers(server: Container) -> bool:
@@ -53,6 +65,33 @@ def check_format(old: Container, new: Container) -> Violation | None:
         change = f"{new} goes from {old.image}:{old.tag} to {new.image}:{new.tag}"
         return Violation(f"{change}, which cannot read the RDB format {written}")
     return HOLDS
+
+
+def check_file(old: Container, new: Container) -> Violation | Undecided | None:
+    """Check that a new server loads the file that the old one has written. If that is missing, it starts empty."""
+    earlier, later = _uses_append_only(old), _uses_append_only(new)
+    has_snapshots = setting(old, "save") != ""
+    if not share_a_claim(old, new):
+        return HOLDS
+    if later and not earlier and has_snapshots:
+        why = f"{new} turns on `appendonly`, so it ignores its snapshot and starts empty"
+        if earlier is None:
+            return Undecided(f"{why}, unless that was on already")
+        fix = "first run `CONFIG SET appendonly yes` on every server, then turn this rule off for that release"
+        return Violation(why, fix, settings=("appendonly",))
+    for name, default in _FILE_NAMES[bool(later)].items() if earlier or has_snapshots else ():
+        if (setting(old, name) or default) != (setting(new, name) or default):
+            why = f"{new} changes `{name}`, so it does not find its data and starts empty"
+            return Violation(why, "keep the earlier name", settings=(name,))
+    return HOLDS
+
+
+def _uses_append_only(server: Container) -> bool | None:
+    """Return whether a server has an append-only file; None if a setting that we do not see may turn it on."""
+    if written := setting(server, "appendonly"):
+        return written == "yes"
+    has_own_defaults = "bitnami" in text_at(server.spec, "image")
+    return None if server.unseen_settings or has_own_defaults else False
 
 
 def _rdb_format(server: Container, default_minor: int) -> int:

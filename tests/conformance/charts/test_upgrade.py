@@ -120,6 +120,14 @@ def proxy(image: str, strategy_type: str) -> Changes:
     return added(manifest) | {"{app: db, role: primary}": "{app: pool}"}
 
 
+def scope(name: str) -> Changes:
+    return {'"bootstrap: {dcs': f'"scope: {name}\\nbootstrap: {{dcs'}
+
+
+def initdb(database: str) -> Changes:
+    return cnpg("pg", "16.4") | {"{instances: 3,": f"{{instances: 3, bootstrap: {{initdb: {{database: {database}}} }},"}
+
+
 def chart(folder: Path, changes: Changes) -> Path:
     manifests = SOUND
     for old, new in changes.items():
@@ -212,6 +220,13 @@ HARMFUL: list[tuple[str, str, Changes, Changes]] = [
     ("upgrade-deletions", "leads its port 80 to www", service(), service("port: 80, targetPort: www")),
     ("upgrade-deletions", "none of the running pods", {}, {"{app: db": "{part: data, app: db"}),
     ("upgrade-rollout", "of Deployment pool", proxy("pgpool:4", "Recreate"), proxy("pgpool:5", "Recreate")),
+    ("chart-images", "shell:2", {"example.test/app:1": "bitnami/shell:1"}, {"example.test/app:1": "bitnami/shell:2"}),
+    ("upgrade-volumes", "pgdata-db-0", {}, {"3 # PostgreSQL": "3\n  ordinals: {start: 3}"}),
+    ("redis-format", "turns on `appendonly`", {"appendonly yes": "save 60 1"}, {}),
+    ("redis-format", "`appenddirname`", {}, {"appendonly yes": "appendonly yes\n    appenddirname new"}),
+    ("upgrade-names", "sentinel monitor", {}, {"mymaster": "main"}),
+    ("upgrade-names", "Patroni's `scope`", scope("a"), scope("b")),
+    ("upgrade-names", "initdb.database", initdb("a"), initdb("b")),
 ]
 NAMED_BY_REVISION = ORDINARY_JOB | {"name: migrate": "name: 'migrate-{{ .Release.Revision }}'"}
 INSTALLED_ONCE = RANDOM | {"{name: keys},": "{name: keys, annotations: {helm.sh/hook: pre-install}},"}
@@ -278,6 +293,7 @@ def test_a_harmless_upgrade_is_clean(upgrade, before: Changes, after: Changes) -
         (claim("a", "1Gi"), claim("a", "1Gi") | {"spec: {resources": "spec: {storageClassName: fast, resources"}),
         (service(), service(name="id")),
         (service(), service("port: 80, targetPort: 8081")),
+        ({}, {"4-pg16": "4-pg16-alpine"}),
     ],
 )
 def test_a_change_that_cannot_be_judged_does_not_pass(upgrade, before: Changes, after: Changes) -> None:
@@ -322,6 +338,13 @@ def test_only_a_value_that_has_lost_its_effect_fails(upgrade, tmp_path: Path) ->
     assert ("voters" in why, "never" in why) == (True, False)
 
 
+@pytest.mark.parametrize(("later", "code"), [("{a: 1, b: 2}", 1), ("{a: 1}", 0), ("{a: 1, b: 1}", 0)])
+def test_a_value_without_an_effect_is_new_if_it_changes(upgrade, tmp_path: Path, later: str, code: int) -> None:
+    for version, values in (("old", "{a: 1, b: 1}"), ("new", later)):
+        (chart(tmp_path / version, {}) / "prod.yaml").write_text(f"never: {values}")
+    assert upgrade({}, {}, "-f", tmp_path / "new/prod.yaml").code == code
+
+
 def test_lookup_works_in_a_packed_sub_chart_of_an_archive(ask, tmp_path: Path) -> None:
     (outer := tmp_path / "outer").mkdir()
     (outer / "Chart.yaml").write_text("apiVersion: v2\nname: outer\nversion: 1.0.0\n")
@@ -351,6 +374,20 @@ def test_a_revision_has_its_own_values_and_the_repository_stays_as_it_is(ask, tm
     for unknown in ("v2", "--output=x", ""):
         refusal = ask("--chart", shop, f"--upgrade-from={unknown}")
         assert (refusal.code, refusal.text.count("\n"), refusal.stored) == (2, 0, {})
+
+
+def test_a_values_file_that_has_moved_is_read_under_its_earlier_name(ask, tmp_path: Path) -> None:
+    shop = chart(tmp_path / "clone/shop", {"-pg16": "-pg{{ .Values.major | default 17 }}"})
+    for name, major in (("production", 16), ("staging", 17)):
+        (shop / f"values-{name}.yaml").write_text(f"# Our database\nmajor: {major}\n")
+    git = ["git", "-C", shop.parent, "-c", "user.name=a", "-c", "user.email=a@example.test"]
+    for words in (["init", "--quiet"], ["add", "."], ["commit", "--quiet", "-m", "One"], ["rm", "shop/values-*"]):
+        subprocess.run([*git, *words], check=True)
+    (values := shop / "production.yaml").write_text("# Our database\nmajor: 17\n")
+
+    answer = ask("--chart", shop, "-f", values, "--upgrade-from", "HEAD")
+    assert "from PostgreSQL 16 to 17" in answer.broken["postgresql-major"]["why"]
+    assert any("was shop/values-production.yaml" in note for note in answer.stored["not_examined"])
 
 
 def test_an_earlier_version_that_does_not_render_is_bad_input(upgrade) -> None:

@@ -79,9 +79,9 @@ def _place(server: Container, folder: str) -> str:
 @chart_rule(
     "upgrade-names",
     WILL_IT_UPGRADE,
-    "The upgrade keeps the names of users and databases",
-    effect="only the first start sets these up, so logins fail or the application finds an empty database",
-    fix="keep the earlier name; if you have renamed it in the database yourself, turn this rule off",
+    "The upgrade keeps the names of users, databases and clusters",
+    effect="only the first start sets these up, so logins fail, a database is empty, or the cluster splits",
+    fix="keep the earlier name; if you have renamed it in the servers yourself, turn this rule off",
 )
 def names(upgrade: Upgrade) -> ChartFindings:
     readers = {kind: read for product in upgrade.after.products for kind, read in product.lasting_names.items()}

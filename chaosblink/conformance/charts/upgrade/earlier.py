@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import shutil
 from dataclasses import replace
+from difflib import SequenceMatcher
 from pathlib import Path
 from typing import NamedTuple
 
@@ -16,6 +17,8 @@ from chaosblink.instances import PlatformError
 from chaosblink.system.helm import Result, run_with_timeout
 
 _ADVICE = "name a Git revision, a chart's folder or an archive"
+_LEAST_LIKENESS = 0.5
+"""The share of its words that a moved file must keep; Git uses the same limit."""
 
 
 class EarlierVersion(NamedTuple):
@@ -39,6 +42,9 @@ def earlier_version(reference: str, today: Renderer, folder: Path) -> EarlierVer
         as_it_was = copy.counterpart(Path(name))
         if as_it_was and as_it_was.is_file():
             files.append(str(as_it_was))
+        elif as_it_was and isinstance(copy, _Revision) and (moved := copy.earlier_name(as_it_was, Path(name))):
+            files.append(str(copy.tree / moved))
+            guesses.append(f"whether {name} was {moved} in {reference}; that similar file is gone, and was read for it")
         elif as_it_was:
             guesses.append(f"what {reference} had in place of {name}, which it lacks and is read without")
         else:
@@ -79,13 +85,13 @@ class _Revision:
         commit = _git(self._root, "rev-parse", "--verify", "--quiet", "--end-of-options", f"{reference}^{{commit}}")
         if commit.returncode:
             raise PlatformError(f"--upgrade-from {reference}: Git does not know it; {_ADVICE}. In CI, fetch it first")
-        self._tree = folder / "revision"
+        self.tree = folder / "revision"
         # With an index of our own, Git changes nothing in the repository. `git archive` would leave files out.
         index = str(folder / "index")
-        for words in (["read-tree", commit.stdout.strip()], ["checkout-index", "--all", f"--prefix={self._tree}/"]):
+        for words in (["read-tree", commit.stdout.strip()], ["checkout-index", "--all", f"--prefix={self.tree}/"]):
             if _git(self._root, *words, GIT_INDEX_FILE=index).returncode:
                 raise PlatformError(f"--upgrade-from {reference}: Git cannot check it out; name a folder with it")
-        self.chart = self._tree / source.resolve().relative_to(self._root)
+        self.chart = self.tree / source.resolve().relative_to(self._root)
         if not (self.chart.is_file() or (self.chart / "Chart.yaml").is_file()):
             raise PlatformError(f"--upgrade-from {reference}: it has no chart at {source}; name a folder with it")
 
@@ -96,7 +102,20 @@ class _Revision:
             return None
         relative = file.relative_to(self._root)
         is_ignored = _git(self._root, "check-ignore", "--quiet", "--", str(relative)).returncode == 0
-        return None if is_ignored else self._tree / relative
+        return None if is_ignored else self.tree / relative
+
+    def earlier_name(self, missing: Path, values_file: Path) -> Path | None:
+        """Return the earlier name of a values file that is `missing` in the revision: the most similar that is gone."""
+        earlier = [file.relative_to(self.tree) for file in sorted(self.tree.rglob("*.y*ml")) if file.is_file()]
+        gone = [name for name in earlier if not (self._root / name).exists()]
+        todays_name = str(missing.relative_to(self.tree))
+        words = values_file.read_bytes().split()
+        likeness = {}
+        for name in gone:
+            of_content = SequenceMatcher(None, (self.tree / name).read_bytes().split(), words).quick_ratio()
+            if of_content >= _LEAST_LIKENESS:  # the name tells staging's file from production's
+                likeness[name] = of_content + SequenceMatcher(None, str(name), todays_name).ratio()
+        return max(likeness, key=likeness.__getitem__, default=None)
 
 
 def _repository_around(chart: Path) -> Path | None:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from chaosblink.conformance.charts import documents
 from chaosblink.conformance.charts.chart_files import ChartFiles
-from chaosblink.conformance.charts.objects import Object, mappings_at, text_at
+from chaosblink.conformance.charts.objects import Object, int_at, mappings_at, text_at
 from chaosblink.conformance.charts.references import CONFIG_MAP, SECRET
 from chaosblink.conformance.charts.release import CUSTOM_RESOURCE_KEY, Container, Workload
 from chaosblink.conformance.charts.renderer import Renderer
@@ -128,7 +128,8 @@ def claims_of(workload: Workload) -> set[Claim]:
         return {Claim(workload.namespace, f"{workload.name}-1")}
     mounted = {text_at(mount, "name") for container in workload.containers for mount in container.mounts.values()}
     templates = {text_at(one, "metadata", "name") for one in mappings_at(workload.object.spec, "volumeClaimTemplates")}
-    names = {f"{template}-{workload.name}-0" for template in templates & mounted}
+    first = int_at(workload.object.spec, "ordinals", "start")
+    names = {f"{template}-{workload.name}-{first}" for template in templates & mounted}
     names |= {text_at(workload.volumes, volume, "persistentVolumeClaim", "claimName") for volume in mounted}
     return {Claim(workload.namespace, name) for name in names if name}
 
