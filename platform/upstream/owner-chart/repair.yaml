@@ -4,8 +4,7 @@
 #     -f environments/production/values.yaml -f repair.yaml
 #
 # README.md tests it on kind. Elsewhere, first create the Secrets that this command lists as expected, except
-# `login-client`, which ZITADEL makes. Install without `--wait`: Helm would wait for ZITADEL before it runs the Jobs
-# that set it up.
+# `login-client`, which ZITADEL's Job makes.
 # A `null` removes a value that no template reads. It is better to delete those from their own files.
 
 mailu: {enabled: false} # its `common` library breaks postgresql-ha
@@ -22,7 +21,8 @@ videoStorage:
 vault:
   resources: null
   global: {tlsDisable: false}
-  injector: {replicas: 2, podDisruptionBudget: {maxUnavailable: 1}}
+  # No pod uses the injector any more. It rewrites its webhook's `caBundle`, and Helm 4 then refuses every upgrade.
+  injector: {enabled: false}
   server:
     extraConfig: null
     extraVolumeMounts: null
@@ -73,13 +73,6 @@ postgresql-ha:
     readReplicas: null
     pgpool: null
     containerCommand: null
-    # /tmp outlives a killed container, and repmgrd refuses to start while its old PID file names process 1.
-    command:
-      - bash
-      - -ec
-      - |
-        rm -f /tmp/repmgrd.pid
-        exec /opt/bitnami/scripts/postgresql-repmgr/entrypoint.sh /opt/bitnami/scripts/postgresql-repmgr/run.sh
     podAnnotations: null
     extraEnvVars: []
     extraVolumes: []
@@ -144,16 +137,15 @@ zitadel:
       topologyKey: kubernetes.io/hostname
       whenUnsatisfiable: ScheduleAnyway
       labelSelector: {matchLabels: {app.kubernetes.io/name: zitadel, app.kubernetes.io/component: start}}
-  # The first Job fails until PostgreSQL and PgPool have started.
-  initJob: {annotations: {helm.sh/hook: "post-install,pre-upgrade"}, backoffLimit: 10, activeDeadlineSeconds: 900}
-  setupJob:
-    annotations: {helm.sh/hook: "post-install,pre-upgrade"}
-    machinekeyWriter: {image: {repository: alpine/k8s, tag: 1.33.4}} # later versions of the chart use this repository
   env:
-    - name: ZITADEL_DATABASE_POSTGRES_ADMIN_PASSWORD
+    - &admin-password
+      name: ZITADEL_DATABASE_POSTGRES_ADMIN_PASSWORD
       valueFrom: {secretKeyRef: {name: blinkchamber-prod-postgresql-ha-postgresql, key: password}}
-    - name: ZITADEL_DATABASE_POSTGRES_USER_PASSWORD
+    - &user-password
+      name: ZITADEL_DATABASE_POSTGRES_USER_PASSWORD
       valueFrom: {secretKeyRef: {name: blinkchamber-prod-postgresql-ha-postgresql, key: password}}
+    # The Job below makes this Secret last, so no pod starts on a database that is only half set up.
+    - {name: WAIT_FOR_SET_UP, valueFrom: {secretKeyRef: {name: login-client, key: pat}}}
   zitadel:
     command: null
     args: null
@@ -175,3 +167,59 @@ zitadel:
           # PgPool admits only the users that it knows. For one with fewer rights, see its `customUsersSecret`.
           User: {Username: postgres, SSL: {Mode: disable}}
           Admin: {Username: postgres, SSL: {Mode: disable}}
+  # No hook can set ZITADEL up: a pre-install hook runs before PostgreSQL exists, and `helm --wait` runs a post-install
+  # hook only after ZITADEL is ready. So the ordinary Job below does it. In an upgrade, the chart's hook still migrates
+  # the database before any pod is replaced, and that Job only repeats the set-up.
+  initJob: {enabled: false}
+  setupJob:
+    annotations: {helm.sh/hook: pre-upgrade}
+    machinekeyWriter: {image: {repository: alpine/k8s, tag: 1.33.4}} # later versions of the chart use this repository
+  extraManifests:
+    - apiVersion: batch/v1
+      kind: Job
+      metadata:
+        name: "{{ .Release.Name }}-zitadel-install-{{ .Release.Revision }}" # Kubernetes cannot change a Job
+      spec:
+        backoffLimit: 1000 # `init` fails until PostgreSQL and PgPool have started
+        activeDeadlineSeconds: 900
+        template:
+          spec:
+            restartPolicy: OnFailure # ZITADEL writes its tokens only once, so a retry must keep the volume
+            serviceAccountName: "{{ .Release.Name }}-zitadel"
+            enableServiceLinks: false
+            securityContext: {runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000}
+            volumes:
+              - {name: config, configMap: {name: zitadel-config-yaml}}
+              - {name: tokens, emptyDir: {medium: Memory}}
+            initContainers:
+              - &zitadel-step
+                name: init
+                image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+                args: [init, --config=/config/zitadel-config-yaml]
+                env:
+                  - *admin-password
+                  - *user-password
+                  - {name: ZITADEL_MASTERKEY, valueFrom: {secretKeyRef: {name: zitadel-own-masterkey, key: masterkey}}}
+                  - {name: ZITADEL_FIRSTINSTANCE_LOGINCLIENTPATPATH, value: /tokens/pat}
+                  - {name: ZITADEL_FIRSTINSTANCE_MACHINEKEYPATH, value: /tokens/iam-admin.json}
+                volumeMounts: [{name: config, mountPath: /config}, &tokens {name: tokens, mountPath: /tokens}]
+              - <<: *zitadel-step
+                name: setup
+                args:
+                  - setup
+                  - --masterkeyFromEnv
+                  - --init-projections=true
+                  - --config=/config/zitadel-config-yaml
+                  - --steps=/config/zitadel-config-yaml
+            containers:
+              - name: store-tokens
+                image: alpine/k8s:1.33.4
+                workingDir: /tokens
+                volumeMounts: [*tokens]
+                command:
+                  - sh
+                  - -ec
+                  - |
+                    store() { [ ! -f "$2" ] || { kubectl create secret generic "$1" --from-file="$2" && rm "$2"; }; }
+                    store iam-admin iam-admin.json
+                    store login-client pat
