@@ -11,13 +11,16 @@ videoStorage: {enabled: false}
 vault:
   server:
     resources: &small {requests: {cpu: 100m, memory: 128Mi}}
+    readinessProbe: {path: "/v1/sys/health?standbyok=true"} # `vault status` costs more CPU
     ha: {replicas: 3} # each needs a node of its own
     extraSecretEnvironmentVars: [] # there is no KMS, so the seal is Shamir's, and the suite unseals
 postgresql-ha:
   postgresql: {resources: *small}
   pgpool: {resources: *small}
 redis:
-  replica: {resources: *small}
+  # Each probe starts a shell, so frequent ones fill a small machine.
+  replica: {resources: *small, livenessProbe: {periodSeconds: 30}, readinessProbe: {periodSeconds: 15}}
+  sentinel: {livenessProbe: {periodSeconds: 30}, readinessProbe: {periodSeconds: 15}}
 zitadel:
   image: {tag: v4.13.1} # the suite needs 4.6 or later to create its users
   login: {enabled: false} # the clients log in through the session API
