@@ -69,6 +69,8 @@ class SetupRequest:
     bcrypt_cost: int = BCRYPT_COST
     own_page: bool = False
     """Whether the video application, which has its own login page, needs a client apart from the usual one."""
+    edge_port: int = 443
+    """The edge's port for HTTPS; a local platform without root uses another."""
 
 
 class BlinkChamberSetup(ZitadelAdministration):
@@ -195,8 +197,8 @@ def main() -> None:
     """Set ZITADEL up through the edge; on failure, print one line and exit with code 2."""
     request = SetupRequest(**json.loads(sys.stdin.readline()))
     with (
-        https.client(request, request.edge, 443, host=identity.HOST, timeout=REQUEST_TIMEOUT_S) as zitadel,
-        https.client(request, request.edge, 8200, host=vault.HOST, timeout=REQUEST_TIMEOUT_S) as vault_client,
+        https.client(request, request.edge, request.edge_port, identity.HOST, timeout=REQUEST_TIMEOUT_S) as zitadel,
+        https.client(request, request.edge, 8200, vault.HOST, timeout=REQUEST_TIMEOUT_S) as vault_client,
     ):
         try:
             print(json.dumps(BlinkChamberSetup(request, zitadel, vault_client).run()))

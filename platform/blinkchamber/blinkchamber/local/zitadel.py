@@ -43,7 +43,8 @@ def set_up(target: LocalTarget) -> None:
     write_private(secrets / "zitadel-admin-token", tokens[0].read_bytes())
     tokens[0].unlink()
     request = zitadel_clients.request_fields(target.settings, target.secret, target.secret("zitadel-admin-token"))
-    request |= {"edge": target.endpoint("identity")[0], "ca_file": str(target.ca_file)}
+    edge, port = target.endpoint("identity")
+    request |= {"edge": edge, "edge_port": port, "ca_file": str(target.ca_file)}
     command = [sys.executable, "-m", zitadel_clients.SET_UP_MODULE]
     done = subprocess.run(
         command, input=json.dumps(request), env=server_environment(), capture_output=True, text=True, check=False
