@@ -67,8 +67,9 @@ class BackgroundClients:
         self._run = run
         self._component = experiment.component
         self._login_handover = login_handover
-        earlier_starts = len(list((run / experiment.name).glob("streams-*")))
-        self._folder = run / experiment.name / f"streams-{earlier_starts + 1}"
+        self.start_number = len(list((run / experiment.name).glob("streams-*"))) + 1
+        """1 unless this experiment's clients have run before: they start again for repeats, and after trouble."""
+        self._folder = run / experiment.name / f"streams-{self.start_number}"
 
         self.rates = rates or recorded_rates(run)
         self.watchdog = RecorderWatchdog(run)

@@ -16,11 +16,13 @@ from functools import partial
 from pathlib import Path
 
 from chaosblink.clients import extras
+from chaosblink.clients.spec import Spec
 from chaosblink.experiments import storm_plan
 from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.experiments.single_point_steps import SinglePointExperiment
 from chaosblink.platforms import PlatformError, Target
+from chaosblink.platforms.file_target import FileTarget
 from chaosblink.recording.files import GO_FILE
 from chaosblink.report.progress import RoundLine
 from chaosblink.runs import evidence, false_start, health_check, scratch, scratch_ledger
@@ -29,6 +31,7 @@ from chaosblink.runs.login_handover import LoginHandover
 from chaosblink.runs.own_trouble import RecorderWatchdog, remove_torn_lines, wait_for_disk_space
 from chaosblink.runs.rates import Rates
 from chaosblink.runs.round_context import RoundContext
+from chaosblink.runs.round_starter import RoundStarter
 from chaosblink.runs.round_steps import RoundAttempt
 
 
@@ -64,32 +67,38 @@ def run_rounds(
     if needs_preparation and login_handover:
         login_handover.stop()  # the preparation may interrupt logins on purpose
     background = BackgroundClients(target, run, experiment, login_handover, rates)
-    first = planned[0]
+    # A user's servers may have few connections to spare, so there the writers and the reading take turns.
+    overlaps = not needs_preparation and not isinstance(target, FileTarget)
     folders = [run / each.folder for each in planned]
     with scratch.cleaning_up_afterwards(target, background, progress) as specs_to_clean_up, ExitStack() as running:
         # On exit, write each round's events.log, and then remove the secrets from its files. Callbacks run in reverse,
         # so the background clients have by then ended and added their lines to those files.
         running.callback(evidence.redact_and_seal, folders)
         running.callback(evidence.write_event_logs, folders)
-        _start_background_clients(background, running, run, first)
-        for current, folder in zip(planned, folders, strict=True):
+        _start_background_clients(background, running, run, planned[0])
+        make_context = partial(RoundContext, target, run, experiment, background=background, progress=progress)
+        starter = RoundStarter(lambda each: _start_round(make_context(each), specs_to_clean_up), run)
+        running.callback(starter.discard_unused)
+        for current, following in zip(planned, [*planned[1:], None], strict=True):
             progress(_announcement(current, planned[-1].round, experiment))
             with _false_start_if_recording_fails(background.watchdog, run, current):
-                if needs_preparation and current is not first:
+                if needs_preparation and current is not planned[0]:
                     background.run_between_rounds(prepare)
                 if experiment.storm_s:
                     progress(storm_plan.plan_text(target, current.seed, experiment.storm_s, current.command))
                 with (
-                    health_check.checking_health(target, folder, weakened, progress),
-                    false_start.raising_if_cpu_saturated(folder / GO_FILE),
+                    health_check.checking_health(target, run / current.folder, weakened, progress),
+                    false_start.raising_if_cpu_saturated(run / current.folder / GO_FILE),
                 ):
-                    context = RoundContext(target, run, experiment, current, background, progress)
-                    # Note where the clients will write, both on disk and for the clean-up at the end.
-                    client_settings = context.clients.spec
-                    scratch_ledger.add_notes(target, client_settings)
-                    specs_to_clean_up.append(client_settings)
-                    RoundAttempt(context).run(weakened)  # the round itself
+                    starter.take(current).run(weakened, partial(starter.start_early, following if overlaps else None))
         background.wait_until_still_normal()
+
+
+def _start_round(context: RoundContext, specs_to_clean_up: list[Spec]) -> RoundAttempt:
+    """Note where a round's clients will write, both on disk and for the clean-up at the end. Then start them."""
+    scratch_ledger.add_notes(context.target, context.clients.spec)
+    specs_to_clean_up.append(context.clients.spec)
+    return RoundAttempt(context)
 
 
 def _start_background_clients(

@@ -56,9 +56,9 @@ def choose(
     target: Target, run: Path, experiment: Experiment, planned: PlannedRound, background: BackgroundClients
 ) -> RoundClients:
     """Return the writers for a round, at the run's rates."""
-    # A round may have been given up and started again (`false_starts`). Each start writes under its own id.
-    restarts = "-again" * len(planned.false_starts)
-    run_id = f"{run.name}-{planned.experiment}-{planned.round}{restarts}"
+    # A round may have been given up and started again, with new background clients. Each start has its own id.
+    restart = f"-start{background.start_number}" if background.start_number > 1 else ""
+    run_id = f"{run.name}-{planned.experiment}-{planned.round}{restart}"
     spec = workload.client_spec(
         target, run_id, run / planned.folder, [], background.address_book, experiment.redis_wait
     )

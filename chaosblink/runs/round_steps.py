@@ -13,7 +13,8 @@ from __future__ import annotations
 
 import datetime
 import time
-from contextlib import suppress
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
 
@@ -46,35 +47,40 @@ ROLLBACKS_WITHIN_S = 60.0
 
 
 class RoundAttempt:
-    """Runs one round, once. `run` is the only entry, and `_take_steps` lists the steps in order."""
+    """Runs one round, once. Creating it starts the writers, and `_take_steps` lists the further steps in order."""
 
     def __init__(self, context: RoundContext) -> None:
         self._context = context
         self._plugin_recorders = extras.for_target(context.target)  # what the platform's plug-in records besides
         self._fault_hold = _fault_hold_for(context)
-
-        # The steps set these, in this order:
-        self._began_unix_s = 0.0
-        self._log_positions: dict[str, float] = {}
-        """Where each server's log ended when the round began."""
-        self._rules_before: Reading | None = None
-        """The results of the conformance rules before the fault."""
-        self._fault_requested_ns = 0
-        self._stores_were_read = False
-
-    def run(self, weakened: bool) -> None:
-        """Run the round, and record it in its folder; RecordingDamaged if the watchdog found damage after the fault.
-
-        With `weakened`, the fault is injected even if the platform is not healthy.
-        """
-        context = self._context
         (context.folder / LOGS).mkdir(parents=True)
         began = datetime.datetime.now(datetime.UTC)
         self._began_unix_s = began.timestamp()
         context.facts |= {"wall": began.isoformat(), "monotonic_ns": time.monotonic_ns()}
         self._log_positions = {each.name: context.target.log_end(each) for each in context.target.instances()}
+        """Where each server's log ended when the round began."""
+        context.background.monitor.add_writers(context.facts["paths"], context.folder / HISTORY)
+        with ExitStack() as started:
+            started.enter_context(self._plugin_recorders.watching(context.experiment.component, context.folder))
+            self._writers = started.enter_context(round_clients.start_writers(context.clients, context.folder))
+            self.recording = started.pop_all()
+            """Closing it stops the writers and the plug-in's recorders. `run` does so."""
+
+        # The steps set these, in this order:
+        self._rules_before: Reading | None = None
+        """The results of the conformance rules before the fault."""
+        self._fault_requested_ns = 0
+        self._stores_were_read = False
+
+    def run(self, weakened: bool, start_next_round: Callable[[], object]) -> None:
+        """Run the round, and record it in its folder; RecordingDamaged if the watchdog found damage after the fault.
+
+        With `weakened`, the fault is injected even if the platform is not healthy. If the platform has fully recovered,
+        `start_next_round` is called before the stores are read.
+        """
+        context = self._context
         try:
-            self._take_steps(weakened)
+            self._take_steps(weakened, start_next_round)
         except Exception as error:  # a full disk causes errors of any type
             fault_was_requested = context.go_file.exists()
             if not fault_was_requested or not (damage := context.watchdog.damage(error)):
@@ -82,12 +88,12 @@ class RoundAttempt:
             self._salvage(damage)
             raise RecordingDamaged(damage["why"]) from None
 
-    def _take_steps(self, weakened: bool) -> None:
+    def _take_steps(self, weakened: bool, start_next_round: Callable[[], object]) -> None:
         context = self._context
         target = context.target
         paths = [each.path for each in context.clients.timed]  # the writers that measure outages, such as `vault/fresh`
-        plugin_recording = self._plugin_recorders.watching(context.experiment.component, context.folder)
-        with plugin_recording, self._start_writers() as writers:
+        with self.recording:
+            writers = context.watchdog.add(self._writers, writes_to=[HISTORY])
             # The writers, the rules and the toolkit take turns, or they would slow a platform that shares our cores.
             with suppress(Timeout):  # `reach_baseline` reports writers that never succeed
                 until(lambda: all(map(writers.succeeded, paths)), within=3, what="the writers work", every=0.1)
@@ -105,16 +111,18 @@ class RoundAttempt:
             wait_for_recovery(context, fault_times, undo_allowed_ns=self._fault_hold.released_ns)
             note_unseen_stores(context)  # a service may move some time after the user's command has ended
         context.watchdog.raise_if_damaged()
+        if self._has_fully_recovered(fault_times):
+            start_next_round()
         self._read_servers()
         context.watchdog.raise_if_damaged()
         self._write_round_json()
         self._read_rules_again()
 
-    def _start_writers(self) -> ChildProcess:
+    def _has_fully_recovered(self, fault: FaultTimes) -> bool:
+        """Return whether service is normal and the victims are back, so that no later write can suffer this fault."""
         context = self._context
-        context.background.monitor.add_writers(context.facts["paths"], context.folder / HISTORY)
-        writers = round_clients.start_writers(context.clients, context.folder)
-        return context.watchdog.add(writers, writes_to=[HISTORY])
+        outcome = round_end.fault_outcome_facts(context.folder, context.experiment.component, fault.took_effect_ns)
+        return context.facts["normal_again"] and outcome["redundant_ms"] is not None
 
     def _start_toolkit(self, weakened: bool) -> ChildProcess:
         context = self._context

@@ -1,0 +1,46 @@
+"""Starts the rounds of one experiment: when they are due, or early, while the round before them reads the stores.
+
+A round's writers need a few seconds to show normal service, and the reading takes about as long. Each round writes
+under its own id, so the reading does not see the new writes. The next fault still waits until the reading has ended.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+from chaosblink.experiments.plan import PlannedRound
+from chaosblink.runs.round_steps import RoundAttempt
+
+
+class RoundStarter:
+    """Hands out each round with its writers running. `start` creates them, and `run` is the run's folder."""
+
+    def __init__(self, start: Callable[[PlannedRound], RoundAttempt], run: Path) -> None:
+        self._start = start
+        self._run = run
+        self._started_early: dict[PlannedRound, RoundAttempt | Exception] = {}
+
+    def start_early(self, planned: PlannedRound | None) -> None:
+        """Start this round, if there is one. An error waits for `take`, because it must not end the round before."""
+        if planned is None:
+            return
+        try:
+            self._started_early[planned] = self._start(planned)
+        except Exception as error:  # a full disk causes errors of any type
+            self._started_early[planned] = error
+
+    def take(self, planned: PlannedRound) -> RoundAttempt:
+        """Return the round that is now due."""
+        started = self._started_early.pop(planned, None) or self._start(planned)
+        if isinstance(started, Exception):
+            raise started
+        return started
+
+    def discard_unused(self) -> None:
+        """Stop and remove a round that was started early, if the round before it has ended the experiment."""
+        for planned, started in self._started_early.items():
+            if isinstance(started, RoundAttempt):
+                started.recording.close()
+            shutil.rmtree(self._run / planned.folder, ignore_errors=True)  # a start that failed may have made none
