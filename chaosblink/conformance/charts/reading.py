@@ -49,7 +49,7 @@ from chaosblink.conformance.charts.rules import (
     leader_kill_experiment,
     product_modules,
 )
-from chaosblink.conformance.charts.upgrade import data_rules, loss_rules, refusal_rules
+from chaosblink.conformance.charts.upgrade import data_rules, loss_rules, refusal_rules, rollout_rule
 from chaosblink.conformance.charts.upgrade.baseline import (
     Baseline,
     apply_upgrade_rules,
@@ -225,7 +225,7 @@ def every_rule() -> list[ChartRule]:
 
 def _rules_for(*questions: str) -> list[ChartRule]:
     """Return the rules for some questions, apart from those about the render itself."""
-    about_upgrades = refusal_rules, loss_rules, data_rules
+    about_upgrades = refusal_rules, loss_rules, rollout_rule, data_rules
     modules = start_rules, *about_upgrades, *product_modules(), failover_rules, network_policy_rule, value_rules
     by_name = {one.name: one for module in modules for one in vars(module).values() if isinstance(one, ChartRule)}
     return [rule for question in questions for rule in by_name.values() if rule.question == question]

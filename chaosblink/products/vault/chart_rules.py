@@ -396,13 +396,10 @@ def migration(upgrade: Upgrade) -> ChartFindings:
     "vault-voters",
     WILL_IT_UPGRADE,
     "A majority of Raft's voters remains",
-    effect="Raft still counts the removed servers, so it has no leader and Vault is down",
+    effect="Raft still counts the earlier servers, so it has no leader and Vault is down",
     fix="first remove those servers with `vault operator raft remove-peer`, and turn this rule off for that release",
     settings=(REPLICAS_PATTERN,),
 )
 def voters(upgrade: Upgrade) -> ChartFindings:
     for old, new in upgrade.kept_servers("vault"):
-        if storage_of(old)[0] == storage_of(new)[0] == "raft":
-            earlier, later = old.workload.replicas, new.workload.replicas
-            why = f"{new} shrinks from {earlier} servers to {later}"
-            yield Violation(why) if 0 < later <= earlier // 2 else HOLDS
+        yield from chart_upgrade.check_voters(old, new)

@@ -1,10 +1,11 @@
-"""Checks whether an upgrade changes Vault's storage or seal, which needs a migration, for `vault-migration`."""
+"""Checks whether an upgrade changes Vault's storage, seal or voters, for `vault-migration` and `vault-voters`."""
 
 from __future__ import annotations
 
+from chaosblink.conformance.charts.objects import text_at
 from chaosblink.conformance.charts.release import Container
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, Undecided, Violation
-from chaosblink.conformance.charts.upgrade.versions import Upgrade
+from chaosblink.conformance.charts.upgrade.versions import Upgrade, share_a_claim
 from chaosblink.products.vault.chart_config import seals_of, storage_of
 
 
@@ -30,3 +31,27 @@ def check_storage_and_seal(upgrade: Upgrade, old: Container, new: Container) -> 
         else:
             fix = "keep the earlier seal, or plan `vault operator unseal -migrate` and turn this rule off"
             yield Violation(why, fix, settings=(r'\bseal +"',))
+
+
+def check_voters(old: Container, new: Container) -> ChartFindings:
+    """Check that most servers of a Raft cluster stay, with the ids by which its stored configuration knows them."""
+    if not storage_of(old)[0] == storage_of(new)[0] == "raft":
+        return
+    earlier, later = old.workload.replicas, new.workload.replicas
+    yield Violation(f"{new} shrinks from {earlier} servers to {later}") if 0 < later <= earlier // 2 else HOLDS
+    old_id, new_id = _node_id(old), _node_id(new)
+    if old_id == new_id or not share_a_claim(old, new):
+        return
+    if old_id and new_id:  # two placeholders may both stand for the pod's name
+        yield Undecided(f"{new} sets its `node_id` in another way, which must give each server the same id")
+    elif unseen := old.unseen_settings or new.unseen_settings:
+        yield Undecided(f"only one version of {new} sets a `node_id`, unless {unseen} holds it")
+    else:
+        why = f"the servers of {new} get other ids, because only one version sets a `node_id`"
+        yield Violation(why, "keep the earlier `node_id` or `setNodeId`", settings=("node_id|RAFT_NODE_ID|setNodeId",))
+
+
+def _node_id(server: Container) -> str:
+    """Return how a server's id is written; nothing if Vault generates one and stores it with the data."""
+    variables = [value.text or value.origin for value in server.values_named("(VAULT|BAO)_RAFT_NODE_ID").values()]
+    return variables[0] if variables else text_at(storage_of(server)[1], "node_id")

@@ -128,6 +128,18 @@ def initdb(database: str) -> Changes:
     return cnpg("pg", "16.4") | {"{instances: 3,": f"{{instances: 3, bootstrap: {{initdb: {{database: {database}}} }},"}
 
 
+def cnpg_size(size: str) -> Changes:
+    return cnpg("pg", "16.4") | {"{instances: 3,": f"{{instances: 3, storage: {{size: {size}}},"}
+
+
+def node_id(text: str) -> Changes:
+    return {"openbao:2": f"openbao:2\n          env: [{{name: BAO_RAFT_NODE_ID, value: {text}}}]"}
+
+
+def at_once(comment: str, pods: int) -> Changes:
+    return {f"3 # {comment}": f"3\n  updateStrategy: {{rollingUpdate: {{maxUnavailable: {pods}}} }}"}
+
+
 def chart(folder: Path, changes: Changes) -> Path:
     manifests = SOUND
     for old, new in changes.items():
@@ -227,6 +239,11 @@ HARMFUL: list[tuple[str, str, Changes, Changes]] = [
     ("upgrade-names", "sentinel monitor", {}, {"mymaster": "main"}),
     ("upgrade-names", "Patroni's `scope`", scope("a"), scope("b")),
     ("upgrade-names", "initdb.database", initdb("a"), initdb("b")),
+    ("upgrade-fields", "Cluster pg changes `spec.storage.size`", cnpg_size("2Gi"), cnpg_size("1Gi")),
+    ("vault-voters", "get other ids", {}, node_id("$(POD)")),
+    ("vault-voters", "only one version sets", node_id("$(POD)"), {}),
+    ("upgrade-rollout", "2 of the 3 pods of StatefulSet vault", {}, at_once("Vault", 2) | {"openbao:2": "openbao:3"}),
+    ("upgrade-rollout", "3 of the 3 pods of StatefulSet db", {}, at_once("PostgreSQL", 9) | {"4-pg16": "5-pg16"}),
 ]
 NAMED_BY_REVISION = ORDINARY_JOB | {"name: migrate": "name: 'migrate-{{ .Release.Revision }}'"}
 INSTALLED_ONCE = RANDOM | {"{name: keys},": "{name: keys, annotations: {helm.sh/hook: pre-install}},"}
@@ -261,6 +278,9 @@ HARMLESS: list[tuple[Changes, Changes]] = [
     ({}, keys_annotated("helm.sh/hook: 'pre-install,pre-upgrade', helm.sh/resource-policy: keep")),
     (service() | INGRESS, service("port: 80, targetPort: 8080") | INGRESS),
     (proxy("pgpool:4", "RollingUpdate"), proxy("pgpool:5", "RollingUpdate")),
+    (cnpg_size("1Gi"), cnpg_size("2Gi")),
+    (node_id("$(POD)"), node_id("$(POD)")),
+    ({}, at_once("Vault", 2)),
 ]
 
 
@@ -294,6 +314,7 @@ def test_a_harmless_upgrade_is_clean(upgrade, before: Changes, after: Changes) -
         (service(), service(name="id")),
         (service(), service("port: 80, targetPort: 8081")),
         ({}, {"4-pg16": "4-pg16-alpine"}),
+        (node_id("$(POD)"), node_id("$(HOSTNAME)")),
     ],
 )
 def test_a_change_that_cannot_be_judged_does_not_pass(upgrade, before: Changes, after: Changes) -> None:

@@ -1,4 +1,4 @@
-"""The chart rules that predict what an upgrade loses: secrets, needed objects, volumes, or the service.
+"""The chart rules that predict what an upgrade loses: secrets, needed objects or volumes.
 
 Each rule compares the objects `before` an upgrade with those `after` it. It yields `HOLDS` (None) for a thing that it
 has examined, a `Violation` for a problem, and `Undecided` if the manifests do not tell. A violation's `settings` are
@@ -14,14 +14,12 @@ from collections.abc import Iterator
 
 from chaosblink.components.rules import Unexamined
 from chaosblink.conformance.charts.container_settings import Value
-from chaosblink.conformance.charts.leaders import has_peers
-from chaosblink.conformance.charts.objects import Object, int_at, mapping_at, text_at
+from chaosblink.conformance.charts.objects import Object
 from chaosblink.conformance.charts.references import SECRET, content_of
 from chaosblink.conformance.charts.release import Container, Workload
 from chaosblink.conformance.charts.rules import (
     HOLDS,
     ChartFindings,
-    ChartRelease,
     Undecided,
     Violation,
     chart_rule,
@@ -195,53 +193,3 @@ def volumes(upgrade: Upgrade) -> ChartFindings:
         if workload.replicas and not workload.is_job:
             for claim in sorted(claims_of(workload)):
                 yield HOLDS if claim in still_used else Violation(f"no pod mounts the claim {claim.name} of {workload}")
-
-
-@chart_rule(
-    "upgrade-rollout",
-    WILL_IT_UPGRADE,
-    "Some servers keep running while the others are replaced",
-    effect="the service is down until the first new pod is ready",
-    fix="use the strategy `RollingUpdate`, with a `maxUnavailable` below the number of pods",
-    settings=("Recreate|maxUnavailable:",),
-)
-def rollout(upgrade: Upgrade) -> ChartFindings:
-    for old, new in upgrade.kept_servers():
-        # A StatefulSet replaces one pod at a time, and a store's only server cannot run beside its successor.
-        is_a_store = has_peers(old.server_kind)
-        least_pods = 2 if is_a_store else 1
-        if old.workload.object.kind == "Deployment" and old.workload.replicas >= least_pods:
-            yield _check_replacement(old.workload, new)
-    for proxy in _proxies(upgrade.before):
-        later = upgrade.after.find("Deployment", proxy.namespace, proxy.name)
-        if later and (containers := upgrade.after.workload_of[later].containers):
-            yield _check_replacement(proxy, containers[0])
-
-
-def _proxies(release: ChartRelease) -> list[Workload]:
-    """Return the Deployments through which the release's own clients reach a known kind of server."""
-    addresses = [address for used in release.addresses.values() for address in used if address.server_kind]
-    services = dict.fromkeys(filter(None, (address.find_service(release) for address in addresses)))
-    behind = dict.fromkeys(workload for service in services for workload in release.selected_by(service))
-    running = [workload for workload in behind if workload.object.kind == "Deployment" and workload.replicas]
-    return [workload for workload in running if all(one.is_proxy_or_exporter for one in workload.containers)]
-
-
-def _check_replacement(old: Workload, server: Container) -> Violation | Unexamined | None:
-    new = server.workload
-    if str(old) != str(new):
-        why = f"{new} replaces {old}, whose pods Helm deletes without waiting for the new ones"
-        return Violation(why, "keep the earlier name, or remove the old one in a later release")
-    if mapping_at(old.object.spec, "template") == mapping_at(new.object.spec, "template"):
-        return HOLDS
-    if text_at(new.object.spec, "strategy", "type") == "Recreate" or _most_unavailable(new) >= new.replicas > 0:
-        return Violation(f"all pods of {new} are replaced at once")
-    waits_for_pods = {"readinessProbe", "startupProbe"} & server.spec.keys() or new.object.spec.get("minReadySeconds")
-    return HOLDS if waits_for_pods else Unexamined(f"whether the new pods of {new}, which have no probe, serve in time")
-
-
-def _most_unavailable(deployment: Workload) -> int:
-    """Return how many pods a rolling update may stop at once. Kubernetes rounds a share down."""
-    limits = mapping_at(deployment.object.spec, "strategy", "rollingUpdate")
-    share = re.fullmatch("([0-9]{1,3})%", text_at(limits, "maxUnavailable") or "25%")
-    return deployment.replicas * int(share[1]) // 100 if share else int_at(limits, "maxUnavailable")

@@ -33,6 +33,11 @@ _IMMUTABLE = {
     "PriorityClass": "value",
 }
 """The fields of each kind that never change. `_changed_fields` adds those that are immutable only in some cases."""
+_GROWING_SIZES = {
+    ("", "PersistentVolumeClaim"): "spec.resources.requests.storage",
+    ("postgresql.cnpg.io", "Cluster"): "spec.storage.size spec.walStorage.size",
+}
+"""The sizes that may grow but never shrink, by API group and kind."""
 _DEFAULTS = {
     "podManagementPolicy": "OrderedReady",
     "completionMode": "NonIndexed",
@@ -93,7 +98,7 @@ def _keeps_default_rolling_update(old: Object, new: Object) -> bool:
 
 def _fix_for(resource: Object, field_name: str) -> str:
     """Return the fix for a kind that the rule's own advice would harm; otherwise nothing."""
-    if resource.kind == "PersistentVolumeClaim":
+    if (resource.group, resource.kind) in _GROWING_SIZES:
         return "keep the earlier value, or copy the data to a new claim"
     if resource.kind == "Job":
         return "make the Job a hook, or put the revision into its name"
@@ -114,10 +119,10 @@ def _changed_fields(old: Object, new: Object) -> Iterator[tuple[str, list[str]]]
         yield "data", []
     if new.kind == "Service" and _changes_cluster_ip(old, new):
         yield "spec.clusterIP", []
-    if new.kind == "PersistentVolumeClaim":
-        earlier, later = (_bytes(text_at(one.spec, "resources", "requests", "storage")) for one in (old, new))
-        if later < earlier:  # a claim can only grow
-            yield "spec.resources.requests.storage", []
+    for field in _GROWING_SIZES.get((new.group, new.kind), "").split():
+        earlier, later = (_bytes(text_at(one.data, *field.split("."))) for one in (old, new))
+        if 0 < later < earlier:
+            yield field, []
 
 
 def _differences(earlier: Any, later: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:

@@ -66,7 +66,7 @@ def _is_declared(port: Port, workloads: list[Workload]) -> bool:
 
 def _check_clients(upgrade: Upgrade, service: Object, port: Port, change: str, fix: str) -> ChartFinding:
     """Judge a change that cuts off the clients of a Service's port."""
-    for route in _routes_to(upgrade.after, service, port):
+    if route := next(_routes_to(upgrade.after, service, port), None):
         return Violation(f"{change}, but the {route} still leads there", fix)
     for client in _clients_of(upgrade.before, service, port):
         if upgrade.after.find(client.object.kind, client.namespace, client.name):

@@ -1,0 +1,84 @@
+"""The chart rule that predicts whether an upgrade replaces so many pods at once that their service is down.
+
+It yields `HOLDS` (None) for a thing that it has examined, and a `Violation` for a problem. A *server* is a container
+that runs a product that we know. `old` and `new` are its forms before the upgrade and after it.
+"""
+
+from __future__ import annotations
+
+import re
+
+from chaosblink.components.rules import Unexamined
+from chaosblink.conformance.charts.leaders import has_peers
+from chaosblink.conformance.charts.objects import int_at, mapping_at, text_at
+from chaosblink.conformance.charts.release import Container, Workload
+from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, ChartRelease, Violation, chart_rule
+from chaosblink.conformance.charts.upgrade.versions import Upgrade
+from chaosblink.recording.chart_results import WILL_IT_UPGRADE
+
+
+@chart_rule(
+    "upgrade-rollout",
+    WILL_IT_UPGRADE,
+    "Some servers keep running while the others are replaced",
+    effect="the service is down until the first new pod is ready",
+    fix="use the strategy `RollingUpdate`, with a `maxUnavailable` below the number of pods",
+    settings=("Recreate|maxUnavailable:",),
+)
+def rollout(upgrade: Upgrade) -> ChartFindings:
+    voting = {kind for product in upgrade.after.products for kind in product.need_a_majority}
+    for old, new in upgrade.kept_servers():
+        least_pods = 2 if has_peers(old.server_kind) else 1  # a store's only server cannot run beside its successor
+        if old.workload.object.kind == "Deployment" and old.workload.replicas >= least_pods:
+            yield _check_deployment(old.workload, new.workload, serving=[new])
+        elif new.workload.object.kind == "StatefulSet" and _pods_change(old.workload, new.workload):
+            yield from _check_stateful_set(new.workload, needs_a_majority=new.server_kind in voting)
+    for proxy in _proxies(upgrade.before):
+        if later := upgrade.after.find("Deployment", proxy.namespace, proxy.name):
+            new_proxy = upgrade.after.workload_of[later]
+            yield _check_deployment(proxy, new_proxy, serving=new_proxy.containers)
+
+
+def _proxies(release: ChartRelease) -> list[Workload]:
+    """Return the Deployments through which the release's own clients reach a known kind of server."""
+    addresses = [address for used in release.addresses.values() for address in used if address.server_kind]
+    services = dict.fromkeys(filter(None, (address.find_service(release) for address in addresses)))
+    behind = dict.fromkeys(workload for service in services for workload in release.selected_by(service))
+    running = [workload for workload in behind if workload.object.kind == "Deployment" and workload.replicas]
+    return [workload for workload in running if all(one.is_proxy_or_exporter for one in workload.containers)]
+
+
+def _check_deployment(old: Workload, new: Workload, serving: list[Container]) -> Violation | Unexamined | None:
+    """Check how a Deployment's pods are replaced. A probe of one of the `serving` containers holds the rollout back."""
+    if str(old) != str(new):
+        why = f"{new} replaces {old}, whose pods Helm deletes without waiting for the new ones"
+        return Violation(why, "keep the earlier name, or remove the old one in a later release")
+    if not _pods_change(old, new):
+        return HOLDS
+    recreates = text_at(new.object.spec, "strategy", "type") == "Recreate"
+    if recreates or _most_unavailable(new, "strategy", default="25%") >= new.replicas > 0:
+        return Violation(f"all pods of {new} are replaced at once")
+    has_probe = any({"readinessProbe", "startupProbe"} & container.spec.keys() for container in serving)
+    if has_probe or new.object.spec.get("minReadySeconds"):
+        return HOLDS
+    return Unexamined(f"whether the new pods of {new}, which have no probe, serve in time")
+
+
+def _check_stateful_set(new: Workload, needs_a_majority: bool) -> ChartFindings:
+    """Check a StatefulSet that replaces several pods at a time. Without `maxUnavailable`, it replaces only one."""
+    at_once = min(_most_unavailable(new, "updateStrategy", default="1"), new.replicas)
+    needed = new.replicas // 2 + 1 if needs_a_majority else 1
+    if at_once > 1 and new.replicas - at_once < needed:
+        why = f"{at_once} of the {new.replicas} pods of {new} are replaced at once"
+        yield Violation(why, "remove its `maxUnavailable`", settings=("maxUnavailable:",))
+
+
+def _pods_change(old: Workload, new: Workload) -> bool:
+    return mapping_at(old.object.spec, "template") != mapping_at(new.object.spec, "template")
+
+
+def _most_unavailable(workload: Workload, strategy_key: str, default: str) -> int:
+    """Return how many pods a rolling update may stop at once. Kubernetes rounds a share down."""
+    limits = {"maxUnavailable": default} | mapping_at(workload.object.spec, strategy_key, "rollingUpdate")
+    share = re.fullmatch("([0-9]{1,3})%", text_at(limits, "maxUnavailable"))
+    return workload.replicas * int(share[1]) // 100 if share else int_at(limits, "maxUnavailable")
