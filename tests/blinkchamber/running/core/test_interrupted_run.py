@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 import subprocess
 import time
@@ -11,7 +12,6 @@ from pathlib import Path
 import psutil
 import pytest
 
-from chaosblink.runs.run_folder import RUNS_FOLDER
 from chaosblink.waiting import until
 from tests.support.running.commands import CHAOSBLINK, Cli
 
@@ -23,7 +23,6 @@ class RunUnderWay:
 
     def __init__(self, platform: str, log: Path) -> None:
         self.log = log
-        before = set(RUNS_FOLDER.glob("*"))
         with log.open("w") as output:
             command = [CHAOSBLINK, "run", "--name", platform, "--experiment", EXPERIMENT, "--rounds", "1"]
             # A shell's background job ignores SIGINT, and its children would inherit that.
@@ -31,11 +30,8 @@ class RunUnderWay:
             self.process = subprocess.Popen(
                 command, stdout=output, stderr=output, start_new_session=True, preexec_fn=with_ctrl_c
             )
-        folder = until(
-            lambda: next((f for f in RUNS_FOLDER.glob("*") if f not in before), None), 60, "the run has a folder"
-        )
-        assert folder is not None
-        self.folder = folder
+        named = until(lambda: re.search(r"rounds, folder (.+)\n", log.read_text()), 60, "the run names its folder")
+        self.folder = Path(named[1])
 
     def until_timeline_says(self, text: str) -> None:
         """Wait for a text in the round's timeline."""
