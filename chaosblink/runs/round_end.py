@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from chaosblink import components
+from chaosblink.clients import paths
 from chaosblink.clients.final_reads import read_all_stores
 from chaosblink.clients.spec import Spec
 from chaosblink.experiments.experiment import Experiment
@@ -33,6 +34,18 @@ from chaosblink.recording.unseen import discount_bypassing_writes
 from chaosblink.runs import evidence
 from chaosblink.runs.background_clients import BackgroundClients
 from chaosblink.runs.own_trouble import retry_if_disk_full
+
+
+def allows_overlap(folder: Path, spec: Spec, facts: RoundFacts) -> bool:
+    """Return whether the next round's writers may start before this round's final reads.
+
+    Service must be normal and every victim back, or the new writes could suffer from this round's fault. All paths must
+    lead to stores, because a plug-in's client may begin by deleting what an earlier round has left.
+    """
+    answers = [event.data for event in read_events(folder / TIMELINE) if event.kind == "redundant"]
+    is_redundant = {answer["component"]: answer["redundant"] for answer in answers}  # the last answer counts
+    all_are_back = bool(answers) and all(is_redundant.values())
+    return facts["normal_again"] and all_are_back and not any(paths.plugin_for_path(each.path) for each in spec.paths)
 
 
 def record_final_reads(

@@ -59,12 +59,12 @@ class RoundAttempt:
         context.facts |= {"wall": began.isoformat(), "monotonic_ns": time.monotonic_ns()}
         self._log_positions = {each.name: context.target.log_end(each) for each in context.target.instances()}
         """Where each server's log ended when the round began."""
-        context.background.monitor.add_writers(context.facts["paths"], context.folder / HISTORY)
         with ExitStack() as started:
             started.enter_context(self._plugin_recorders.watching(context.experiment.component, context.folder))
             self._writers = started.enter_context(round_clients.start_writers(context.clients, context.folder))
             self.recording = started.pop_all()
             """Closing it stops the writers and the plug-in's recorders. `run` does so."""
+        context.background.monitor.add_writers(context.facts["paths"], context.folder / HISTORY)
 
         # The steps set these, in this order:
         self._rules_before: Reading | None = None
@@ -75,8 +75,8 @@ class RoundAttempt:
     def run(self, weakened: bool, start_next_round: Callable[[], object]) -> None:
         """Run the round, and record it in its folder; RecordingDamaged if the watchdog found damage after the fault.
 
-        With `weakened`, the fault is injected even if the platform is not healthy. If the platform has fully recovered,
-        `start_next_round` is called before the stores are read.
+        With `weakened`, the fault is injected even if the platform is not healthy. `start_next_round` is called before
+        the stores are read, unless the two could disturb each other.
         """
         context = self._context
         try:
@@ -111,18 +111,12 @@ class RoundAttempt:
             wait_for_recovery(context, fault_times, undo_allowed_ns=self._fault_hold.released_ns)
             note_unseen_stores(context)  # a service may move some time after the user's command has ended
         context.watchdog.raise_if_damaged()
-        if self._has_fully_recovered(fault_times):
+        if round_end.allows_overlap(context.folder, context.clients.spec, context.facts):
             start_next_round()
         self._read_servers()
         context.watchdog.raise_if_damaged()
         self._write_round_json()
         self._read_rules_again()
-
-    def _has_fully_recovered(self, fault: FaultTimes) -> bool:
-        """Return whether service is normal and the victims are back, so that no later write can suffer this fault."""
-        context = self._context
-        outcome = round_end.fault_outcome_facts(context.folder, context.experiment.component, fault.took_effect_ns)
-        return context.facts["normal_again"] and outcome["redundant_ms"] is not None
 
     def _start_toolkit(self, weakened: bool) -> ChildProcess:
         context = self._context

@@ -86,9 +86,9 @@ class ServiceMonitor:
         self._watch = _Watch(successes_from=now, active_from=now)
 
     def add_writers(self, paths: Mapping[str, Mapping[str, Any]], history: Path) -> None:
-        """Watch these paths of round.json; the round's writers are about to append to `history`."""
+        """Watch these paths of round.json; the round's writers append to `history`."""
         self._limits_by_path = dict(paths)
-        self._probe_files.append(Tail(history))
+        self._probe_files.append(Tail(history, from_start=True))
 
     def remove_writers(self, paths: list[str]) -> None:
         """Stop watching the writers, which have these paths."""

@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 from contextlib import ExitStack
+from types import SimpleNamespace
 
 import pytest
 
+from chaosblink.clients.spec import PathSpec
 from chaosblink.experiments.plan import PlannedRound
+from chaosblink.history import Event, append_records
+from chaosblink.recording.files import TIMELINE
+from chaosblink.runs.round_end import allows_overlap
 from chaosblink.runs.round_starter import RoundStarter
 from chaosblink.runs.round_steps import RoundAttempt
 
@@ -47,8 +52,27 @@ def test_a_round_that_never_became_due_is_stopped_and_leaves_no_folder(starter, 
     assert not (tmp_path / SECOND.folder).exists()
 
 
-def test_an_error_of_an_early_start_belongs_to_its_own_round(starter, tmp_path):
+def test_a_round_whose_early_start_has_failed_starts_when_it_is_due(starter, events, tmp_path):
     (tmp_path / "kill").touch()
     starter.start_early(SECOND)
-    with pytest.raises(NotADirectoryError):
-        starter.take(SECOND)
+    (tmp_path / "kill").unlink()
+    starter.take(SECOND)
+    assert events == ["started"]
+
+
+@pytest.mark.parametrize(
+    ("path", "is_normal", "answers", "overlaps"),
+    [
+        ("vault/fresh", True, [("vault", False), ("vault", True)], True),
+        ("vault/fresh", False, [("vault", True)], False),
+        ("vault/fresh", True, [], False),
+        ("vault/fresh", True, [("vault", True), ("vault", False)], False),
+        ("vault/fresh", True, [("postgresql", False), ("vault", True)], False),
+        ("videoapp/upload", True, [("videoapp", True)], False),  # it deletes the films of other rounds
+    ],
+)
+def test_rounds_overlap_only_after_a_full_recovery_of_stores(tmp_path, path, is_normal, answers, overlaps):
+    events = [Event(0, "redundant", {"component": name, "redundant": ok}) for name, ok in answers]
+    append_records(tmp_path / TIMELINE, events)
+    spec = SimpleNamespace(paths=[PathSpec(path, interval_ms=100, deadline_ms=2000)])
+    assert allows_overlap(tmp_path, spec, {"normal_again": is_normal}) == overlaps
