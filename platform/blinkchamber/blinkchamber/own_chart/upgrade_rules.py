@@ -16,7 +16,7 @@ from chaosblink.conformance.charts.objects import mapping_at, mappings_at, match
 from chaosblink.conformance.charts.references import SECRET, content_of
 from chaosblink.conformance.charts.release import Release, Workload
 from chaosblink.conformance.charts.rules import HOLDS, ChartFindings, Violation
-from chaosblink.conformance.charts.upgrade import loss_rules
+from chaosblink.conformance.charts.upgrade import loss_rules, rollout_rule
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.listing import is_pod_ready
 from chaosblink.recording.chart_results import ChartResult
@@ -63,7 +63,7 @@ class UpgradeObserver:
         rules = [
             replace(loss_rules.secrets, check=UpgradeObserver._check_secrets),
             replace(loss_rules.volumes, check=UpgradeObserver._check_claims),
-            replace(loss_rules.rollout, check=UpgradeObserver._check_rollouts),
+            replace(rollout_rule.rollout, check=UpgradeObserver._check_rollouts),
         ]
         return [result for rule in rules if (result := rule.apply(self, off))]
 
