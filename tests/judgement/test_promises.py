@@ -88,7 +88,7 @@ def stricter(tmp_path, monkeypatch):
         entry["bound"] = 1 if entry["id"] == "redis-writes-back" else entry["bound"]
     file = tmp_path / "today.yaml"
     file.write_text(yaml.safe_dump({"promises": entries}))
-    monkeypatch.setattr(promises.load, "__defaults__", (file,))
+    monkeypatch.setattr(promises, "_installed_files", lambda: [file])
     return file
 
 
