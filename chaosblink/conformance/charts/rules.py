@@ -97,6 +97,8 @@ class ChartSupport:
     """For each kind of server, returns the names of the users, databases and clusters that its first start sets."""
     data_folders: Mapping[str, Callable[[Container], str]] = field(default_factory=dict)
     """For each kind of server, returns the folder of its data; nothing if the manifests do not name it."""
+    growing_sizes: Mapping[tuple[str, str], tuple[str, ...]] = field(default_factory=dict)
+    """For the API group and the kind of a custom resource, the fields with a size that its operator never shrinks."""
     images: tuple[str, ...] = ()
     """Patterns for its images. A workload with such an image counts as not read unless it is recognized as a server."""
 

@@ -48,6 +48,7 @@ CHART_SUPPORT = ChartSupport(
     address_patterns={"postgresql": "(?i)postgres|^pg_?(host|isready)|^psql|^libpq"},
     repairs=repairs_for,
     objects_of_operator=chart_cnpg.objects_of_operator,
+    growing_sizes={("postgresql.cnpg.io", "Cluster"): ("spec.storage.size", "spec.walStorage.size")},
     lasting_secrets={"postgresql": chart_upgrade.passwords},
     lasting_names={"postgresql": chart_upgrade.names},
     data_folders={"postgresql": chart_upgrade.data_folder},

@@ -239,7 +239,7 @@ HARMFUL: list[tuple[str, str, Changes, Changes]] = [
     ("upgrade-names", "sentinel monitor", {}, {"mymaster": "main"}),
     ("upgrade-names", "Patroni's `scope`", scope("a"), scope("b")),
     ("upgrade-names", "initdb.database", initdb("a"), initdb("b")),
-    ("upgrade-fields", "Cluster pg changes `spec.storage.size`", cnpg_size("2Gi"), cnpg_size("1Gi")),
+    ("upgrade-fields", "Cluster pg shrinks `spec.storage.size`", cnpg_size("2Gi"), cnpg_size("1Gi")),
     ("vault-voters", "get other ids", {}, node_id("$(POD)")),
     ("vault-voters", "only one version sets", node_id("$(POD)"), {}),
     ("upgrade-rollout", "2 of the 3 pods of StatefulSet vault", {}, at_once("Vault", 2) | {"openbao:2": "openbao:3"}),

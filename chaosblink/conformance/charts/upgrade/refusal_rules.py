@@ -33,11 +33,8 @@ _IMMUTABLE = {
     "PriorityClass": "value",
 }
 """The fields of each kind that never change. `_changed_fields` adds those that are immutable only in some cases."""
-_GROWING_SIZES = {
-    ("", "PersistentVolumeClaim"): "spec.resources.requests.storage",
-    ("postgresql.cnpg.io", "Cluster"): "spec.storage.size spec.walStorage.size",
-}
-"""The sizes that may grow but never shrink, by API group and kind."""
+_GROWING_SIZES = {("", "PersistentVolumeClaim"): ("spec.resources.requests.storage",)}
+"""The sizes that may grow but never shrink, by API group and kind. The products add those of their operators."""
 _DEFAULTS = {
     "podManagementPolicy": "OrderedReady",
     "completionMode": "NonIndexed",
@@ -79,6 +76,9 @@ def fields(upgrade: Upgrade) -> ChartFindings:
             if life_s := int_at(old.spec, "ttlSecondsAfterFinished"):
                 why += f", and the earlier Job stays for {life_s // 3600} hours after its end"
             yield Violation(why, _fix_for(new, name), at_fault=new, settings=(rf"\b{name}:",))
+        for field in _shrunk_sizes(upgrade, old, new):
+            fix = "keep the earlier size, or copy the data to a new claim"
+            yield Violation(f"{new} shrinks `{field}`", fix, at_fault=new, settings=(rf"\b{field.split('.')[-1]}:",))
         if _keeps_default_rolling_update(old, new):
             yield Unexamined(f"whether {new} can change to `Recreate`, which fails with Helm 4's server-side apply")
 
@@ -98,7 +98,7 @@ def _keeps_default_rolling_update(old: Object, new: Object) -> bool:
 
 def _fix_for(resource: Object, field_name: str) -> str:
     """Return the fix for a kind that the rule's own advice would harm; otherwise nothing."""
-    if (resource.group, resource.kind) in _GROWING_SIZES:
+    if resource.kind == "PersistentVolumeClaim":
         return "keep the earlier value, or copy the data to a new claim"
     if resource.kind == "Job":
         return "make the Job a hook, or put the revision into its name"
@@ -119,10 +119,15 @@ def _changed_fields(old: Object, new: Object) -> Iterator[tuple[str, list[str]]]
         yield "data", []
     if new.kind == "Service" and _changes_cluster_ip(old, new):
         yield "spec.clusterIP", []
-    for field in _GROWING_SIZES.get((new.group, new.kind), "").split():
-        earlier, later = (_bytes(text_at(one.data, *field.split("."))) for one in (old, new))
-        if 0 < later < earlier:
-            yield field, []
+
+
+def _shrunk_sizes(upgrade: Upgrade, old: Object, new: Object) -> Iterator[str]:
+    """Yield each field with a size that can only grow, and that becomes smaller."""
+    for sizes in (_GROWING_SIZES, *(product.growing_sizes for product in upgrade.after.products)):
+        for field in sizes.get((new.group, new.kind), ()):
+            earlier, later = (_bytes(text_at(one.data, *field.split("."))) for one in (old, new))
+            if 0 < later < earlier:
+                yield field
 
 
 def _differences(earlier: Any, later: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
