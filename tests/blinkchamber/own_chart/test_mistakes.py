@@ -19,7 +19,7 @@ HARM = {
     "postgresql-spare-standby": ("postgresql-writes-within", "returned only after we undid the fault"),
     "redis-spare-replica": ("redis-writes-within", "NOREPLICAS"),
     "postgresql-synchronous": ("nothing-acknowledged-is-lost", "lost"),
-    "sentinel-quorum": ("redis-writes-within", "no other server led"),
+    "sentinel-quorum": ("redis-writes-within", "returned only after we undid the fault"),
 }
 """For each rule, the start of a promise that its experiment must break, and words of the reason."""
 BOUNDS = {"vault": "20s", "postgresql": "35s", "redis": "15s"}
