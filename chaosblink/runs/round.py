@@ -22,7 +22,6 @@ from chaosblink.experiments.experiment import Experiment
 from chaosblink.experiments.plan import PlannedRound
 from chaosblink.experiments.single_point_steps import SinglePointExperiment
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.platforms.file_target import FileTarget
 from chaosblink.recording.files import GO_FILE
 from chaosblink.report.progress import RoundLine
 from chaosblink.runs import evidence, false_start, health_check, scratch, scratch_ledger
@@ -67,8 +66,8 @@ def run_rounds(
     if needs_preparation and login_handover:
         login_handover.stop()  # the preparation may interrupt logins on purpose
     background = BackgroundClients(target, run, experiment, login_handover, rates)
-    # A user's servers may have few connections to spare, so there the writers and the reading take turns.
-    overlaps = not needs_preparation and not isinstance(target, FileTarget)
+    # Elsewhere, the writers and the reading take turns: a user's servers may lack the connections, and kind the CPU.
+    overlaps = target.kind == "local" and not needs_preparation
     folders = [run / each.folder for each in planned]
     with scratch.cleaning_up_afterwards(target, background, progress) as specs_to_clean_up, ExitStack() as running:
         # On exit, write each round's events.log, and then remove the secrets from its files. Callbacks run in reverse,
