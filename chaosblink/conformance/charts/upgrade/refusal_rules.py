@@ -126,7 +126,7 @@ def _shrunk_sizes(upgrade: Upgrade, old: Object, new: Object) -> Iterator[str]:
     for sizes in (_GROWING_SIZES, *(product.growing_sizes for product in upgrade.after.products)):
         for field in sizes.get((new.group, new.kind), ()):
             earlier, later = (_bytes(text_at(one.data, *field.split("."))) for one in (old, new))
-            if 0 < later < earlier:
+            if later < earlier:
                 yield field
 
 
