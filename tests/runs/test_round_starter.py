@@ -68,7 +68,7 @@ def test_a_round_whose_early_start_has_failed_starts_when_it_is_due(starter, eve
         ("vault/fresh", True, [], False),
         ("vault/fresh", True, [("vault", True), ("vault", False)], False),
         ("vault/fresh", True, [("postgresql", False), ("vault", True)], False),
-        ("videoapp/upload", True, [("videoapp", True)], False),  # it deletes the films of other rounds
+        ("http/shop", True, [("vault", True)], False),  # such a client may delete what other rounds have left
     ],
 )
 def test_rounds_overlap_only_after_a_full_recovery_of_stores(tmp_path, path, is_normal, answers, overlaps):
