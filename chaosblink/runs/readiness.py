@@ -16,7 +16,6 @@ from pathlib import Path
 from chaosblink import components
 from chaosblink.components.other_servers import SERVERS_KEY
 from chaosblink.conformance.live import apply_rules
-from chaosblink.history import read_events
 from chaosblink.judgement.checkers.facts import join_names
 from chaosblink.judgement.checkers.readiness import broken_rules, rules_in_doubt
 from chaosblink.platforms import Target
@@ -24,6 +23,7 @@ from chaosblink.recording import readiness, run_facts
 from chaosblink.recording.files import READINESS, ROUND_FOLDERS, TIMELINE
 from chaosblink.recording.readiness import Readiness, Reading, Size
 from chaosblink.recording.rule_results import FAIL, UNKNOWN, RuleResult
+from chaosblink.runs import rejoining
 from chaosblink.waiting import Timeout, until
 
 _SETTLES_WITHIN_S = 60.0
@@ -104,8 +104,7 @@ def size_of(target: Target, store: str) -> Size | None:
 
 def _degraded_components(target: Target, folder: Path) -> list[str]:
     """Return the components whose redundancy the round has waited for in vain, with those of the same store."""
-    events = (event.data for event in read_events(folder / TIMELINE) if event.kind == "redundant")
-    last_answers = {data["component"]: data["redundant"] for data in events}
+    last_answers = rejoining.last_answers(folder / TIMELINE)
     degraded = {components.store_served_by(name) for name, redundant in last_answers.items() if not redundant}
     whole_platform = SERVERS_KEY in degraded  # some experiments wait for all servers at once
     return [name for name in target.components() if components.store_served_by(name) in degraded or whole_platform]

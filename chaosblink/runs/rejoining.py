@@ -13,13 +13,19 @@ from pathlib import Path
 from chaosblink import components
 from chaosblink.experiments import applied_method, methods
 from chaosblink.experiments.experiment import Experiment
-from chaosblink.history import Tail
+from chaosblink.history import Tail, read_events
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.waiting import Timeout, repeating_in_background, until
 
 EVERY_S = 0.5
 """Seconds between two questions to the servers."""
+
+
+def last_answers(timeline: Path) -> dict[str, bool]:
+    """Return whether each component was redundant when a round last asked, whichever experiment it belongs to."""
+    answers = (event.data for event in read_events(timeline) if event.kind == "redundant")
+    return {answer["component"]: answer["redundant"] for answer in answers}
 
 
 @contextmanager

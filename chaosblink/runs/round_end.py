@@ -31,7 +31,7 @@ from chaosblink.recording.files import FINAL_READS, HISTORY, LOGS, PATIENT_WRITE
 from chaosblink.recording.round_facts import RoundFacts
 from chaosblink.recording.stock_writes import merge_into_final_reads
 from chaosblink.recording.unseen import discount_bypassing_writes
-from chaosblink.runs import evidence
+from chaosblink.runs import evidence, rejoining
 from chaosblink.runs.background_clients import BackgroundClients
 from chaosblink.runs.own_trouble import retry_if_disk_full
 
@@ -42,9 +42,8 @@ def allows_overlap(folder: Path, spec: Spec, facts: RoundFacts) -> bool:
     Service must be normal and every victim back, or the new writes could suffer from this round's fault. All paths must
     lead to stores, because a plug-in's client may begin by deleting what an earlier round has left.
     """
-    answers = [event.data for event in read_events(folder / TIMELINE) if event.kind == "redundant"]
-    is_redundant = {answer["component"]: answer["redundant"] for answer in answers}  # the last answer counts
-    all_are_back = bool(answers) and all(is_redundant.values())
+    is_redundant = rejoining.last_answers(folder / TIMELINE)
+    all_are_back = bool(is_redundant) and all(is_redundant.values())
     return facts["normal_again"] and all_are_back and not any(paths.plugin_for_path(each.path) for each in spec.paths)
 
 

@@ -136,7 +136,6 @@ def is_spread(workload: Workload) -> bool:
     fix="add a PodDisruptionBudget with `maxUnavailable: 1`",
 )
 def budgets(release: ChartRelease) -> ChartFindings:
-    voting = {kind for product in release.products for kind in product.need_a_majority}
     for workload in _replicated_workloads(release):
         yield HOLDS
         values = release.repair_values(workload, "chart-budgets")
@@ -146,7 +145,7 @@ def budgets(release: ChartRelease) -> ChartFindings:
             continue
         covered = sum(other.replicas for other in release.selected_by(selecting[0]) if not other.is_job)
         # Servers that vote need their majority. Of any others, one is enough.
-        votes = bool(workload.server_kinds & voting) and workload.replicas > 2
+        votes = bool(workload.server_kinds & release.voting_kinds) and workload.replicas > 2
         spare = (workload.replicas - 1) // 2 if votes else covered - 1
         if (evicted := _may_evict(selecting[0], covered)) > spare:
             why = f"the {selecting[0]} lets {evicted} of the {workload.replicas} pods of {workload} go at once"

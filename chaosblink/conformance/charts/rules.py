@@ -111,6 +111,7 @@ class ChartRelease(Release):
         self.address_patterns = {
             kind: pattern for support in self.products for kind, pattern in support.address_patterns.items()
         }
+        self.voting_kinds = {kind for support in self.products for kind in support.need_a_majority}
         made = [
             Object(data, resource.source, file=resource.file, line=resource.line)
             for resource in objects

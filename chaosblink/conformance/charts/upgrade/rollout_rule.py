@@ -26,13 +26,13 @@ from chaosblink.recording.chart_results import WILL_IT_UPGRADE
     settings=("Recreate|maxUnavailable:",),
 )
 def rollout(upgrade: Upgrade) -> ChartFindings:
-    voting = {kind for product in upgrade.after.products for kind in product.need_a_majority}
     for old, new in upgrade.kept_servers():
         least_pods = 2 if has_peers(old.server_kind) else 1  # a store's only server cannot run beside its successor
         if old.workload.object.kind == "Deployment" and old.workload.replicas >= least_pods:
             yield _check_deployment(old.workload, new.workload, serving=[new])
         elif new.workload.object.kind == "StatefulSet" and _pods_change(old.workload, new.workload):
-            yield from _check_stateful_set(new.workload, needs_a_majority=new.server_kind in voting)
+            votes = new.server_kind in upgrade.after.voting_kinds
+            yield from _check_stateful_set(new.workload, needs_a_majority=votes)
     for proxy in _proxies(upgrade.before):
         if later := upgrade.after.find("Deployment", proxy.namespace, proxy.name):
             new_proxy = upgrade.after.workload_of[later]
