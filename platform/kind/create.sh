@@ -166,11 +166,19 @@ refuse_second() {
   done
 }
 
-# All nodes share this machine's CPU, so give the suite's node priority: delays there would distort the measurements.
-# With more than two fifths of a full machine, its tests would starve the servers. A node's usual weight is 1024.
+# A pod cannot see this machine's other programs, so the platform would be blamed for the CPU that they take in a
+# failover. The nodes therefore get this multiple of the usual CPU weight, which matters only while the cores are full.
+PRIORITY=16
+
+# The suite's node gets twice as much, because delays there would distort the measurements. With more than two fifths of
+# a full machine, its tests would starve the servers.
 weight_nodes() {
-  ((${#NODES[@]} > 1)) || return 0
-  "$1" update --cpu-shares 2048 "$NAME-worker3" >/dev/null
+  local node shares
+  for node in "${NODES[@]}"; do
+    shares=$((PRIORITY * 1024))
+    [[ $node != worker3 ]] || shares=$((2 * shares))
+    "$1" update --cpu-shares "$shares" "$NAME-$node" >/dev/null || return
+  done
 }
 
 stock() {
@@ -182,7 +190,7 @@ stock() {
   raise_low_limits
   write_definition
   timed "create cluster $NAME" create_cluster "$STOCK_NODE_IMAGE"
-  weight_nodes "$CONTAINERS" || say "this engine cannot give the suite's node priority, so times may be less exact"
+  weight_nodes "$CONTAINERS" || say "this engine cannot give the nodes priority, so times may be less exact"
   # metrics-server is in the same registry as Kubernetes' own images
   local image
   image=$(kubectl --context "kind-$NAME" --namespace kube-system get pod "kube-apiserver-$NAME-control-plane" \
@@ -233,6 +241,7 @@ registry_free() {
   registry_up
   timed "routes to pods" routes_up "$NAME"
   weight_nodes podman
+  weight_engine "$PRIORITY"
 }
 
 nodes_ready() { kubectl --context "kind-$NAME" wait --for=condition=Ready nodes --all --timeout=120s; }

@@ -49,10 +49,19 @@ build() {
     --tag "$tag" --file "$file" "$@" "$context"
 }
 
+# weight_engine FACTOR: set the CPU weight of the control group around all of podman's containers, in version 1 or 2.
+# That group competes with the machine's other programs, and by default a single one of them counts as much.
+weight_engine() {
+  local v1=/sys/fs/cgroup/cpu/libpod_parent/cpu.shares v2=/sys/fs/cgroup/libpod_parent/cpu.weight
+  [[ ! -w $v1 ]] || echo $(($1 * 1024)) >"$v1"
+  [[ ! -w $v2 ]] || echo $(($1 * 100)) >"$v2"
+}
+
 # Clean up after podman, which leaves its store's mount and its runtime files behind, and more mounts if a build is killed.
 engine_down() {
   if mountpoint -q "$CACHE/podman/overlay"; then umount --recursive "$CACHE/podman/overlay"; fi
   rm -rf "$RUN"
   # remove its control groups; those of another podman are in use and stay
+  weight_engine 1
   find /sys/fs/cgroup -depth -type d -path '*/libpod_parent*' -exec rmdir {} + 2>/dev/null || true
 }

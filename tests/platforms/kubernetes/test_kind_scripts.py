@@ -282,7 +282,14 @@ def test_a_run_in_a_container_keeps_its_exit_code_if_chown_is_refused(laptop: La
     assert laptop.calls("chown")
 
 
+def test_the_nodes_outweigh_other_programs_and_the_suites_node_outweighs_them(laptop: Laptop) -> None:
+    assert laptop.run("scripts/create-kind-cluster.sh").returncode == 0
+    shares = {call.split()[-1]: int(call.split()[-2]) for call in laptop.calls("docker update --cpu-shares")}
+    assert shares.pop("blinkchamber-worker3") == 32768
+    assert list(shares.values()) == [16384] * 3
+
+
 def test_a_docker_without_cpu_weights_still_makes_a_cluster(laptop: Laptop) -> None:
     laptop.has("docker", '[ "$1" != update ]')
     done = laptop.run("scripts/create-kind-cluster.sh")
-    assert (done.returncode, "cannot give the suite's node priority" in done.stdout) == (0, True)
+    assert (done.returncode, "cannot give the nodes priority" in done.stdout) == (0, True)
