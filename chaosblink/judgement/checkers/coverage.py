@@ -13,7 +13,7 @@ as Locust's users, wait for each answer.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from chaosblink.history import LOCUST_PATH, USER_LOCUSTFILE_PATH
@@ -21,7 +21,7 @@ from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import ns_to_ms
 from chaosblink.judgement.checkers.late_clients import client_stalls
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.sent_load import describe_load_shortfall, describe_missing_arrivals
+from chaosblink.judgement.checkers.sent_load import LOCUST_RATE_KEY, describe_load_shortfall, describe_missing_arrivals
 from chaosblink.judgement.checkers.spans import merge_spans, ns_covered_by
 from chaosblink.judgement.checkers.windows import MIN_GOOD_OPERATIONS, MIN_WINDOW_NS, fewest_good_operations
 from chaosblink.recording.clients import MAX_PROBE_INTERVAL_MS, Client
@@ -30,6 +30,8 @@ from chaosblink.recording.round_folder import recording_end
 LOGIN_PATH = "login"
 MIN_ISSUED_SHARE = 0.80
 """A prober must start this share of the operations that are due."""
+MAX_SILENT_REQUESTS = 50
+"""A load at a fixed rate has stopped if it is silent while so many requests are due, and for a whole window."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,11 +141,21 @@ def why_load_is_unproven(recorded: Round) -> Fact | str:
     served = [request["end"] for request in recorded.load if request["ok"]]
     if not served or not min(served) < recorded.fault_at < max(served):
         return "the load generator had no successful request before the fault, or none after it"
-    if stopped := why_client_was_idle(recorded, recorded.clients[LOCUST_PATH]):
+    if stopped := why_client_was_idle(recorded, _locust_client(recorded)):
         return stopped
     if why := describe_load_shortfall(recorded):
         return Fact(What.TOO_LITTLE_LOAD, detail=why)
     return describe_missing_arrivals(recorded)
+
+
+def _locust_client(recorded: Round) -> Client:
+    """Return Locust with the longest pause that its rate explains. Its usual one could hide most of a short round."""
+    client = recorded.clients[LOCUST_PATH]
+    rate = recorded.settings.get(LOCUST_RATE_KEY)
+    if not (rate and client.arrives and client.has_short_windows):
+        return client
+    pause_ms = max(ns_to_ms(MIN_WINDOW_NS), 1000 * MAX_SILENT_REQUESTS / rate)
+    return replace(client, pause_ms=min(client.pause_ms, pause_ms))
 
 
 def describe_truncated_files(recorded: Round) -> Iterator[str]:

@@ -151,6 +151,16 @@ def test_load_that_pauses_after_the_fault_does_not_count() -> None:
 
 
 @pytest.mark.parametrize(
+    ("rate", "silent_s", "stopped"), [(22, 2, False), (22, 4, True), (10, 4, False), (10, 6, True)]
+)
+def test_a_load_may_be_silent_only_as_long_as_its_rate_explains(rate, silent_s, stopped):
+    recorded = a_round(steady_logins(), locust_rate=rate, rules=[0, 8])
+    recorded.load = [request for request in recorded.load if not T0 < request["end"] < T0 + silent_s * SECOND]
+    recorded.arrivals = [Arrival(T0, T0 + SECOND, "in", 1, 22)]
+    assert ("Locust stopped" in str(why_load_is_unproven(recorded))) == stopped
+
+
+@pytest.mark.parametrize(
     ("interval_ms", "arrives", "stopped"),
     [(400, False, True), (800, False, True), (800, True, True), (3200, False, False), (3200, True, True)],
 )
