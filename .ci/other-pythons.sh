@@ -1,17 +1,19 @@
 #!/usr/bin/env bash
-# Tests the other Pythons that docs/tested.md names. The rest of CI runs on the oldest, Debian 12's.
+# Tests one of the other Pythons that docs/tested.md names. The rest of CI runs on the oldest, Debian 12's.
 #
-#   other-pythons.sh check    `make check` without lint and types; it includes the agents' TLS handshake
-#   other-pythons.sh round    one real round on a small local platform; needs root or sudo
+#   other-pythons.sh check [VERSION]    `make check` without lint and types; it includes the agents' TLS handshake
+#   other-pythons.sh round [VERSION]    one real round on a small local platform; needs root or sudo
 #
+# Both versions would take CI beyond its 40 minutes, so by default the commit's hash chooses one.
 # Needs micromamba. All that it makes is gone at the end, except reports and the caches of micromamba, pip and uv.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Ubuntu 24.04's, which compiles some comprehensions wrongly, and the newest.
 VERSIONS=(3.12.3 3.15)
+version=${2:-${VERSIONS[16#$(git rev-parse --short=7 HEAD) % ${#VERSIONS[@]}]}}
 
-case $* in
+case ${1:-} in
 check)
   export CHAOSBLINK_NO_SKIPS=tests/injection/test_handshake.py
   goal=(check OPTIONS=--ignore=tests/project/test_lint.py)
@@ -22,7 +24,7 @@ round)
   options+=" --set monitoring.enabled=false,backup.enabled=false,mail.enabled=false,storage.enabled=false"
   goal=(chaos ROUNDS=1 "OPTIONS=$options")
   ;;
-*) echo "usage: .ci/other-pythons.sh check | round" >&2 && exit 2 ;;
+*) echo "usage: .ci/other-pythons.sh check | round [VERSION]" >&2 && exit 2 ;;
 esac
 command -v micromamba >/dev/null || { echo "other-pythons.sh: put micromamba on PATH" >&2 && exit 2; }
 
@@ -34,11 +36,8 @@ if [[ $1 == check ]]; then
   export TOX_OVERRIDE=testenv:check.set_env+=PYTHONPYCACHEPREFIX=$folder/bytecode
 fi
 
-for version in "${VERSIONS[@]}"; do
-  echo "other-pythons.sh: $1 on Python $version"
-  own=$folder/$version
-  micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$own/python" "python=$version"
-  TOX_WORK_DIR=$own/tox make PYTHON="$own/python/bin/python" VENV="$own/venv" "${goal[@]}"
-  # Fail if tox has chosen another Python.
-  "$own/tox/${goal[0]}/bin/python" --version | grep --fixed-strings "Python $version"
-done
+echo "to repeat this: .ci/other-pythons.sh $1 $version"
+micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$folder/python" "python=$version"
+TOX_WORK_DIR=$folder/tox make PYTHON="$folder/python/bin/python" VENV="$folder/venv" "${goal[@]}"
+# Fail if tox has chosen another Python.
+"$folder/tox/${goal[0]}/bin/python" --version | grep --fixed-strings "Python $version"
