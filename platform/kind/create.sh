@@ -180,6 +180,13 @@ weight_nodes() {
   done
 }
 
+# ZITADEL and its Login v2 ask a cloud's metadata address unless a chart forbids it. On a cloud's machine, that would
+# give the pods its credentials.
+block_metadata() {
+  local node
+  for node in "${NODES[@]}"; do "$1" exec "$NAME-$node" ip route replace prohibit 169.254.169.254; done
+}
+
 stock() {
   use_engine
   warn_of_small_disk
@@ -189,6 +196,7 @@ stock() {
   raise_low_limits
   write_definition
   timed "create cluster $NAME" create_cluster "$STOCK_NODE_IMAGE"
+  block_metadata "$CONTAINERS"
   weight_nodes "$CONTAINERS" || say "this engine cannot give the suite's node priority, so times may be less exact"
   # metrics-server is in the same registry as Kubernetes' own images
   local image
@@ -237,6 +245,7 @@ registry_free() {
   network_up
   write_definition
   timed "create cluster $NAME" create_cluster "$NODE_IMAGE"
+  block_metadata podman
   registry_up
   timed "routes to pods" routes_up "$NAME"
   weight_nodes podman

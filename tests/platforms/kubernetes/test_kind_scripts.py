@@ -291,6 +291,12 @@ def test_a_node_weighs_no_more_than_dockerd_and_the_suites_node_twice_that(lapto
     assert 90 <= weight_in_cgroup_v2 <= 100
 
 
+def test_no_node_has_a_route_to_a_clouds_metadata(laptop: Laptop) -> None:
+    assert laptop.run("scripts/create-kind-cluster.sh").returncode == 0
+    nodes = [call.split()[2] for call in laptop.calls("docker exec") if "route replace prohibit 169.254." in call]
+    assert len(set(nodes)) == 4
+
+
 def kubeadm_patches(laptop: Laptop, *options: str) -> dict[str, dict]:
     assert laptop.run("scripts/create-kind-cluster.sh", *options).returncode == 0
     patches = yaml.safe_load((laptop.folder / "cache/blinkchamber.yaml").read_text())["kubeadmConfigPatches"]
