@@ -14,7 +14,7 @@ KIND_ENV   := kind-whole
 KIND_OPTIONS := --slow-machine
 # ZITADEL=release, or a path, runs `chaos`, `chaos-container`, `kind` and `nightly` on ZITADEL itself (docs/guides/zitadel.md).
 WITH_ZITADEL := $(if $(ZITADEL),--set "zitadel.program=$$ZITADEL")
-# LOGIN=FOLDER adds its Login v2 to `chaos` and `defects`. Some systems have a variable of that name, which does not count.
+# LOGIN=FOLDER adds its Login v2. Some systems have a variable of that name, which does not count.
 WITH_ZITADEL += $(if $(filter command,$(origin LOGIN)),--set "zitadel.login=$$LOGIN")
 
 .PHONY: help help-all chaos chaos-container nightly lock reference packages-kind-only defects track-record check test test-long test-hosts kind test-kind test-your-platform bitnami load packages packages-kind packages-hosts packages-remove browser helm clean

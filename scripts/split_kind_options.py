@@ -3,6 +3,7 @@
     split_kind_options.py TOX ARGUMENT... -- OPTION...
 
 The chart's values go to the deployment, the name to every step, and all other options to `chaosblink run`.
+`--upstream` is short for a value.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ def main(words: list[str]) -> None:
         parser.add_argument(*flags, dest=flags[0], action="append", default=[])
     parser.add_argument("--name")
     parser.add_argument("--keep", action="store_true")
+    parser.add_argument("--upstream", action="append_const", dest="--set", const="upstream.enabled=true")
     start = words.index("--") + 1
     own, others = parser.parse_known_args(words[start:])
     values = [f"{flag}={each}" for flag, *_ in VALUES for each in getattr(own, flag)]

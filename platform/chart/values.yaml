@@ -4,7 +4,7 @@
 zitadel:
   enabled: true # false where a real ZITADEL is installed beside this chart (platform/upstream)
   program: "" # `release`, or the path of ZITADEL's program, to run it in place of the stand-in (docs/guides/zitadel.md)
-  login: "" # on a local platform: the standalone folder of ZITADEL's Login v2, to run it beside each node
+  login: "" # the standalone folder of ZITADEL's Login v2, to run it too; on a cluster, it needs upstream.enabled
   generatedIds: true # as in ZITADEL, clients have random ids, which are kept in Vault; decided at the first installation
   replicaCount: 2
   podDisruptionBudget: {minAvailable: 1}
@@ -178,6 +178,9 @@ servers:
 
 # The rest is for Kubernetes only.
 
+upstream: # the makers' own charts in place of our Vault, ZITADEL and mail (platform/upstream/README.md)
+  enabled: false
+  without: [] # any of cert-manager, traefik and mailu
 # Every image, once. `chaosblink` replaces them by the `name=repository:tag` lines of an images.env.
 images:
   postgresql: {repository: blinkchamber.test/postgresql, tag: "0.8.0"} # also contains PgPool
@@ -188,6 +191,7 @@ images:
   edge: {repository: blinkchamber.test/edge, tag: "0.8.0"}
   identity: {repository: blinkchamber.test/identity, tag: "0.8.0"}
   zitadel: {repository: blinkchamber.test/zitadel, tag: "0.8.0"} # only for zitadel.program
+  login: {repository: blinkchamber.test/login, tag: "0.8.0"} # only for zitadel.login
   eventrelay: {repository: blinkchamber.test/eventrelay, tag: "0.8.0"}
   injector: {repository: hashicorp/vault-k8s, tag: "1.6.2"}
   suite: {repository: blinkchamber.test/suite, tag: "0.8.0"}

@@ -27,6 +27,8 @@ done < <(grep -EH '^# Debian packages(, unpacked)?:' "$ROOT"/platform/chart/file
 ALL+=(vault backup-vault)
 # ZITADEL: the path of ZITADEL's program, for zitadel.program.
 [[ -z ${ZITADEL:-} ]] || ALL+=(zitadel)
+# LOGIN_V2 and NODE_JS: the folder of zitadel.login, and the program that runs it.
+[[ -z ${LOGIN_V2:-} ]] || ALL+=(login)
 NAME=${CHAOSBLINK_PLATFORM:-blinkchamber}
 BUILD_ONLY=
 REGISTRY_FREE=
@@ -222,6 +224,19 @@ one() {
     until_fewer_than 1
     place "$ZITADEL" "$CACHE/zitadel/zitadel" 755
     image zitadel "$CACHE/zitadel" "$CACHE/zitadel" -- BASE="$(tag identity)"
+    ;;
+  login)
+    [[ -d ${LOGIN_V2:-} && -f ${NODE_JS:-} ]] || refuse "this image needs LOGIN_V2, a folder, and NODE_JS, a program"
+    need base
+    "$KIND_DIR/tools.sh" kubectl
+    rm -rf "$CACHE/login" && mkdir -p "$CACHE/login/local/"{bin,lib}
+    cp -R "$LOGIN_V2/." "$CACHE/login/app"
+    cp "$NODE_JS" "$CACHE/login/local/bin/node"
+    cp "$(command -v kubectl)" "$CACHE/login/local/bin"
+    # conda-forge's Node.js has its libraries beside it.
+    ldd "$NODE_JS" | sed -n 's|.* => \(.*/\.\./lib/.*\) (.*|\1|p' | xargs -r -I{} cp {} "$CACHE/login/local/lib"
+    chmod -R a+rX "$CACHE/login"
+    image login "$CACHE/login" "$CACHE/login" -- BASE="$(tag base)"
     ;;
   backup-vault)
     need vault

@@ -3,3 +3,4 @@
 ARG BASE
 FROM ${BASE}
 COPY zitadel /usr/local/bin/zitadel
+ENTRYPOINT ["zitadel"]

@@ -1,6 +1,5 @@
 # Products of others, each a Helm release of its own beside `blinkchamber`: Helm refuses a chart whose switched-off
-# dependencies are not vendored. Versions are pinned; `values` is a file beside this one. Installed in this order by
-# `scripts/deploy-umbrella.sh install --upstream`; it needs the internet (charts and images).
+# dependencies are not vendored. Versions are pinned; `values` is a file beside this one. They are installed in this order.
 #
 # Optional keys: `replaces`: values that switch off the stand-in in our own chart; `after`: installed after our chart;
 # `wait: false`: not waited for; `definitions`: manifest of custom resource definitions that the chart needs, of which only
@@ -28,7 +27,10 @@ releases:
     version: 0.34.1
     values: vault.yaml
     replaces:
-      vault: {enabled: false, env: {VAULT_AUTO_UNSEAL: "false"}}
+      vault:
+        enabled: false
+        product: vault
+        env: {VAULT_AUTO_UNSEAL: "false", AUDIT_LOGS: /vault/data/audit.log /home/vault/audit-spare.log}
       injector: {enabled: false}
       servers: {backup: {env: {VAULT_AUTO_UNSEAL: "false"}}}
     # Our chart's Job initialises and unseals it, and no server is ready before that.
@@ -39,7 +41,8 @@ releases:
     chart: zitadel
     version: 10.0.4
     values: zitadel.yaml
-    replaces: {zitadel: {enabled: false}}
+    # The video application has a login page at the address of Login v2.
+    replaces: {zitadel: {enabled: false}, storage: {enabled: false}}
     # Needs PostgreSQL, Redis and Vault's secrets, which `blinkchamber` brings.
     after: true
   - name: mailu

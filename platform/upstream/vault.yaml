@@ -1,23 +1,25 @@
 # Vault's own chart in place of our servers. Its HA default has no retry_join, so every peer is named here.
+# The installer adds the servers' resources and placement from our chart's values.
 global: {tlsDisable: false}
 injector:
   enabled: true
   replicas: 2
+  extraLabels: {app.kubernetes.io/part-of: blinkchamber-platform}
   # Ignore, the default, lets pods start without their secrets while the injector is away.
   webhook: {failurePolicy: Fail, namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: identity}}}
   resources: {requests: {cpu: 5m, memory: 32Mi}, limits: {cpu: "1", memory: 128Mi}}
   # The namespace admits only pods of the level `restricted`, for which the chart's defaults lack the seccomp profile.
   securityContext:
     pod: &pod {runAsNonRoot: true, runAsUser: 100, runAsGroup: 1000, fsGroup: 1000, seccompProfile: {type: RuntimeDefault}}
-    container: &container {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+    container: &container {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 server:
-  extraLabels: {app.kubernetes.io/component: vault} # by which experiments select it
+  extraLabels: {app.kubernetes.io/component: vault, app.kubernetes.io/part-of: blinkchamber-platform}
   statefulSet: {securityContext: {pod: *pod, container: *container}}
   # A dead leader keeps its label, so by default vault-active would go on sending it half of all connections.
   service: {publishNotReadyAddresses: false}
-  # With less CPU, Vault misses its heartbeats on a full node.
-  resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {cpu: "2", memory: 512Mi}}
-  extraEnvironmentVars: {VAULT_CACERT: /vault/userconfig/vault-tls/ca.crt}
+  # By default the probe starts Vault's program, which takes more CPU than the idle server.
+  readinessProbe: {path: "/v1/sys/health?standbyok=true", initialDelaySeconds: 1, periodSeconds: 2}
+  extraEnvironmentVars: {VAULT_CACERT: /vault/userconfig/vault-tls/ca.crt, GOGC: "400", GOMEMLIMIT: 256MiB}
   volumes:
     # The trusted CAs are separate from the certificate, because they differ while a CA is replaced.
     - name: vault-tls
@@ -28,7 +30,9 @@ server:
           - configMap: {name: blinkchamber-ca}
     - name: vault-init
       secret: {secretName: vault-init, optional: true, defaultMode: 416, items: [{key: init.json, path: init.json}]}
+    - {name: tmp, emptyDir: {}}
   volumeMounts:
+    - {name: tmp, mountPath: /tmp}
     - &tls {name: vault-tls, mountPath: /vault/userconfig/vault-tls, readOnly: true}
     - {name: vault-init, mountPath: /vault/userconfig/vault-init, readOnly: true}
   # Vault has no static seal, so each start unseals it with the shares that our set-up Job has stored. Before there are
@@ -49,7 +53,7 @@ server:
     - unseal
     - /vault/userconfig/vault-init/init.json
   dataStorage: {size: 1Gi}
-  # The certificate is valid for a day, and Vault reads a renewed one only on SIGHUP.
+  # The certificate is valid for a day, and Vault reads a renewed one only on SIGHUP. That also reopens its audit logs.
   shareProcessNamespace: true
   extraContainers:
     - name: renewal
@@ -60,12 +64,15 @@ server:
         - |
           known=$(cksum <"$1")
           while sleep 5; do
+            for log in $(find /vault/data /home/vault -maxdepth 1 -name 'audit*.log' -size +50000k); do
+              mv "$log" "$log.1" && known=
+            done
             now=$(cksum <"$1")
             [ "$now" = "$known" ] || { kill -HUP $(pidof vault) && known=$now; }
           done
       args: [renewal, /vault/userconfig/vault-tls/tls.crt]
       securityContext: *container
-      volumeMounts: [*tls]
+      volumeMounts: [*tls, {name: data, mountPath: /vault/data}, {name: home, mountPath: /home/vault}]
       resources: {requests: {cpu: 1m, memory: 8Mi}, limits: {cpu: 100m, memory: 32Mi}}
   ha:
     enabled: true
@@ -77,6 +84,7 @@ server:
       setNodeId: true
       config: |
         ui = true
+        enable_response_header_raft_node_id = true
         listener "tcp" {
           address = "[::]:8200"
           cluster_address = "[::]:8201"

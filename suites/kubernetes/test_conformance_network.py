@@ -9,8 +9,9 @@ import pytest
 
 from blinkchamber.chart import chart_names
 from blinkchamber.cluster.release_listing import DEFAULT_PORTS
+from blinkchamber.components.vault import is_upstream
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import instances_or_skip, run_in_instance
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, run_in_instance
 from chaosblink.platforms import Instance, Target
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import is_pod_ready
@@ -25,6 +26,12 @@ MORE_PORTS = {"pgpool": (9181,), "vault": (8201,), "edge": (5432, 6379, 8200, 84
 """Additional ports of the servers that are not listed under `servers` in the chart's values."""
 OPEN_TO_ALL = {"edge": {443}, "mailfront": {443, 465, 587, 993, 995}}
 """The public ports: HTTPS, mail submission, IMAP and POP3."""
+
+
+@pytest.fixture(autouse=True)
+def _has_policies(target: Target) -> None:
+    if is_upstream(target.settings):
+        does_not_apply("with the makers' charts, the platform has no network policies")
 
 
 def test_every_namespace_denies_by_default(target: Target) -> None:

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from blinkchamber.chart import chart_names
-from blinkchamber.cluster.release_listing import DEFAULT_PORTS
+from blinkchamber.cluster.release_listing import DEFAULT_PORTS, layout_for
 from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, needs_our_chart
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
@@ -30,15 +30,14 @@ HUNG_EDGE_S = 20
 def servers(target: Target, component: str) -> list[tuple[str, dict[str, Any]]]:
     """Return the name and the server's container of each pod of a component."""
     found = [
-        pod
+        (cluster.full_name(pod), box)
         for pod in cluster.running_server_pods(target)
-        if pod["metadata"]["labels"].get(COMPONENT_LABEL) == component
+        if (layout := layout_for(pod["metadata"]["labels"])).component == component
+        for box in pod["spec"]["containers"]
+        if box["name"] == layout.container
     ]
     assert found, f"no pod of {component} runs"
-    return [
-        (cluster.full_name(pod), next(box for box in pod["spec"]["containers"] if box["name"] == component))
-        for pod in found
-    ]
+    return found
 
 
 def test_every_instance_carries_the_platforms_label(target: Target) -> None:
@@ -91,6 +90,7 @@ def test_requests_and_limits_are_those_of_the_values(target: Target, component: 
 @pytest.mark.parametrize("component", DEFAULT_PORTS)
 def test_probes_ask_the_server(target: Target, component: str) -> None:
     """Pods have startup, readiness and liveness probes with suitable timing."""
+    needs_our_chart(target, component)
     for name, box in servers(target, component):
         assert {"startupProbe", "readinessProbe", "livenessProbe"} <= set(box), name
         ready, alive = box["readinessProbe"], box["livenessProbe"]

@@ -12,7 +12,7 @@ from blinkchamber.cluster import cert_manager
 from blinkchamber.cluster.release_listing import DEFAULT_PORTS, RELEASE_SELECTOR
 from blinkchamber.cluster.secret_catalogue import CERTIFICATES, OPTIONAL_SERVERS, SECRETS_BY_NAMESPACE
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import component_parameters, does_not_apply, has_token
+from blinkchamber.conformance.exposure import component_parameters, does_not_apply, has_token, needs_our_chart
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 
@@ -78,6 +78,11 @@ NEEDED_EVERYWHERE = {
         ("patch", "admissionregistration.k8s.io/mutatingwebhookconfigurations", chart_names.INJECTOR_DEPLOYMENT)
     },
 }
+COMPONENT_BY_ACCOUNT = {
+    "blinkchamber/vault": "vault",
+    "blinkchamber/vault-agent-injector": "injector",
+    "identity/zitadel": "identity",
+}
 TOKENS_ARE_FOR = {"vault", "vault-agent-injector", "vault-setup", "certificates", "edge"}
 
 
@@ -95,8 +100,13 @@ def token_of(target: Target, account: str) -> str:
 
 
 def test_no_account_is_left_out_here(target: Target) -> None:
-    """Our checks of permissions cover every service account."""
-    found = {cluster.full_name(one) for one in cluster.list_objects(target, "api/v1:serviceaccounts")}
+    """Our checks of permissions cover every service account of our chart."""
+    found = {
+        cluster.full_name(one)
+        for one in cluster.list_objects(target, "api/v1:serviceaccounts")
+        if one["metadata"].get("labels", {}).get(cluster.INSTANCE) not in cluster.MAKERS_RELEASES
+        or cluster.full_name(one) in COMPONENT_BY_ACCOUNT
+    }
     further = {
         f"{server['namespace']}/{name}" for name, server in OPTIONAL_SERVERS.items()
     }  # only if the component is enabled
@@ -122,11 +132,10 @@ def rights(client: httpx.Client, namespace: str) -> set[Right]:
 @pytest.mark.parametrize("account", ACCOUNTS)
 def test_an_account_may_what_it_needs_and_nothing_else(target: Target, account: str) -> None:
     """The service account {account} has exactly the permissions that it needs."""
+    needs_our_chart(target, COMPONENT_BY_ACCOUNT.get(account, ""))
     with cluster.api_client(target, token_of(target, account)) as client:
         for namespace in (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE, "kube-system", "default"):
             needed = NEEDED.get((account, namespace), set()) | NEEDED_EVERYWHERE.get(account, set())
-            if account == "ingress/edge" and not target.settings["zitadel"]["enabled"]:
-                needed = set()  # it reaches ZITADEL's own chart through a Service
             found = rights(client, namespace)
             assert found - EVERYBODYS - TRUST_BUNDLES == needed, namespace
             assert found >= EVERYBODYS, f"{namespace}: the list is incomplete"
@@ -151,6 +160,7 @@ def test_an_account_tries_what_it_may_not(target: Target, account: str) -> None:
 
     Send the real request and query the API's access review, in the account's own namespace.
     """
+    needs_our_chart(target, COMPONENT_BY_ACCOUNT.get(account, ""))
     namespace, _, name = account.partition("/")
     body = {
         "apiVersion": "v1",
@@ -209,11 +219,11 @@ def test_the_injector_may_watch_its_webhook(target: Target) -> None:
 
 
 def test_no_pod_has_a_token_it_does_not_need(target: Target) -> None:
-    """No container mounts a Kubernetes token that it does not need.
+    """No container of our chart mounts a Kubernetes token that it does not need.
 
     Only the pods above and identity's init container use a token.
     """
-    for pod in cluster.platform_pods(target):
+    for pod in cluster.our_charts_pods(target):
         tokens = {
             volume["name"]
             for volume in pod["spec"].get("volumes", [])
@@ -231,6 +241,7 @@ def test_no_pod_has_a_token_it_does_not_need(target: Target) -> None:
 )
 def test_no_server_finds_a_token_where_tokens_lie(target: Target, component: str) -> None:
     """No Kubernetes token is present inside the running container."""
+    needs_our_chart(target, component)
     found = {instance.name: has_token(target, instance) for instance in target.instances(component)}
     assert found
     assert not any(found.values()), found

@@ -9,6 +9,7 @@ import pytest
 
 from blinkchamber.chart import chart_names
 from blinkchamber.conformance import cluster, secret_search
+from blinkchamber.conformance.exposure import needs_our_chart
 from blinkchamber.conformance.vault_roles import APPLICATIONS, vault_as
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
@@ -23,6 +24,7 @@ PLACE = "/vault/secrets"
 
 def identitys(target: Target) -> list[dict[str, Any]]:
     """Return identity's pods, which get their secrets from the injector."""
+    needs_our_chart(target, "identity")
     found = [
         pod
         for pod in cluster.running_server_pods(target)
@@ -51,8 +53,8 @@ def test_identity_mounts_no_secret_of_kubernetes(target: Target) -> None:
 
 
 def test_no_container_gets_a_secret_by_its_environment(target: Target) -> None:
-    """No container gets a Kubernetes Secret as an environment variable."""
-    for pod in cluster.platform_pods(target):
+    """No container of our chart gets a Kubernetes Secret as an environment variable."""
+    for pod in cluster.our_charts_pods(target):
         for box in cluster.containers_of(pod):
             given = [one for one in box.get("env", []) if "secretKeyRef" in one.get("valueFrom", {})]
             given += [one for one in box.get("envFrom", []) if "secretRef" in one]
@@ -113,6 +115,7 @@ def test_no_secret_is_in_the_log_of_any_container(target: Target) -> None:
 
 def test_no_secret_is_in_the_environment_of_the_injector(target: Target) -> None:
     """The Vault Agent Injector's environment contains no secret."""
+    needs_our_chart(target, "injector")
     secrets = secret_search.secret_forms(target)
     pods = [
         pod

@@ -15,6 +15,7 @@ from blinkchamber.conformance.exposure import (
     does_not_apply,
     inspect_instance,
     instances_or_skip,
+    needs_our_chart,
     run_in_instance,
 )
 from blinkchamber.conformance.vault_roles import vault_as
@@ -52,6 +53,7 @@ def test_the_search_itself_finds_every_writing(target: Target) -> None:
 @pytest.mark.parametrize("component", component_parameters(COMPONENTS))
 def test_no_secret_is_in_the_environment_of(target: Target, component: str) -> None:
     """No environment variable contains a secret."""
+    needs_our_chart(target, component)
     instances = target.instances(component)
     if not instances:
         does_not_apply(f"this platform deploys no {component}")
@@ -115,6 +117,7 @@ def test_no_secret_is_in_the_log_of(target: Target, component: str) -> None:
 
 def test_identitys_nodes_have_each_secret_in_a_private_file(target: Target) -> None:
     """Identity nodes keep each secret in a private file."""
+    needs_our_chart(target, "identity")
     for instance in instances_or_skip(target, "identity"):
         listing = run_in_instance(
             target, instance, ["sh", "-c", 'stat -c "%n %a" "${VAULT_SECRETS_DIR:-$DATA/secrets}"/*']
@@ -129,6 +132,7 @@ def test_identitys_files_hold_what_vault_holds(target: Target) -> None:
 
     ZITADEL does not read the login client's token. It generates one, which reaches Vault after the nodes' start.
     """
+    needs_our_chart(target, "identity")
     held, unread = {}, ["login-client-token"] if runs_real_zitadel(target.settings) else []
     files = [file for file in FROM_VAULT if file not in unread]
     with vault_as(target, "zitadel") as vault:
@@ -158,5 +162,6 @@ def test_each_server_holds_the_secret_it_needs_and_no_other(target: Target, comp
 
     Least privilege among the platform's own servers, checked by the names of their secret files.
     """
+    needs_our_chart(target, component)
     for instance in instances_or_skip(target, component):
         assert inspect_instance(target, instance).secret_files == {NEEDS[component]}, instance.name

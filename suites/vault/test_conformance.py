@@ -9,7 +9,7 @@ import ssl
 import httpx
 import pytest
 
-from blinkchamber.components.vault import HOST, Vault, is_hashicorp
+from blinkchamber.components.vault import HOST, Vault, is_hashicorp, is_upstream
 from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, run_in_instance
 from blinkchamber.conformance.secret_search import secret_contents
 from blinkchamber.conformance.tls_versions import can_speak, negotiated_version
@@ -251,7 +251,8 @@ def test_the_root_token_is_gone(target: Target) -> None:
     assert "token-header" not in kept
 
 
-AUDIT_LOGS = ("audit.log", "audit-spare.log")
+def audit_logs(target: Target) -> list[str]:
+    return str(target.settings["vault"]["env"].get("AUDIT_LOGS", "$DATA/audit.log $DATA/audit-spare.log")).split()
 
 
 def test_every_request_is_in_the_audit_log_and_no_value_is(target: Target) -> None:
@@ -260,8 +261,8 @@ def test_every_request_is_in_the_audit_log_and_no_value_is(target: Target) -> No
     with vault_as(target, "chaos") as vault:
         assert vault.ask("POST", path, {"data": {"value": value}}).status_code == 200
         assert vault.ask("DELETE", path.replace("/data/", "/metadata/", 1)).status_code == 204
-    for file in AUDIT_LOGS:
-        search = f'grep -hF "{path.rsplit("/")[-1]}" "$(realpath "$DATA/{file}")"*'  # it may just have been rotated
+    for file in audit_logs(target):
+        search = f'grep -hF "{path.rsplit("/")[-1]}" "$(realpath "{file}")"*'  # it may just have been rotated
         log = run_in_instance(target, leader_of(target), ["sh", "-c", search])
         kinds = {json.loads(line)["type"] for line in log.splitlines() if f'"path":"{path}"' in line}
         assert kinds >= {"request", "response"}, (file, kinds)
@@ -270,8 +271,10 @@ def test_every_request_is_in_the_audit_log_and_no_value_is(target: Target) -> No
 
 def test_the_audit_log_is_private(target: Target) -> None:
     """Vault's audit logs can be read only by their owner."""
-    for instance in instances_or_skip(target, "vault"):
-        modes = run_in_instance(target, instance, ["sh", "-c", f'cd "$DATA" && stat -Lc %a {" ".join(AUDIT_LOGS)}'])
+    files = " ".join(f'"{file}"' for file in audit_logs(target))
+    # In its makers' chart, only a server that has led has the files.
+    for instance in [leader_of(target)] if is_upstream(target.settings) else instances_or_skip(target, "vault"):
+        modes = run_in_instance(target, instance, ["sh", "-c", f"stat -Lc %a {files}"])
         assert modes.split() == ["600", "600"], instance.name
 
 

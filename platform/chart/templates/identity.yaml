@@ -60,4 +60,18 @@ spec:
 {{ include "blinkchamber.service" (merge (dict "service" "zitadel-nodes" "headless" true "ports" (dict "http" 8080)) $identity) }}
 ---
 {{ include "blinkchamber.service" (merge (dict "service" "zitadel" "ports" (dict "http" 8080)) $identity) }}
+{{- else }}
+# The pods of ZITADEL's own chart, so that the edge can check each one.
+apiVersion: v1
+kind: Service
+metadata:
+  name: zitadel-nodes
+  namespace: identity
+  labels:
+    {{- include "blinkchamber.labels" (dict "root" $ "component" "identity") | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: zitadel, app.kubernetes.io/component: start}
+  ports: [{name: http, port: 8080}]
 {{- end }}

@@ -8,8 +8,8 @@
 {{- if or .Values.zitadel.program .Values.zitadel.generatedIds (not .Values.zitadel.enabled) }}{{ $secrets = append $secrets "vault-clients-password" }}{{ end -}}
 {{- $pod := include "blinkchamber.pod" (merge (dict "command" (list "/files/setup-kubernetes.sh") "size" "job" "restart" "OnFailure" "token" true
   "secrets" $secrets "tls" "vault-tls"
-  "env" (dict "PEERS" (include "blinkchamber.vaultPods" $) "SETUP_DIR" "/data/setup" "SETUP_WITHIN" "900"
-    "VAULT_PRODUCT" (.Values.vault.product | default "openbao") "VAULT_AUTO_UNSEAL" .Values.vault.env.VAULT_AUTO_UNSEAL)) $setup) -}}
+  "env" (merge (pick .Values.vault.env "AUDIT_LOGS") (dict "PEERS" (include "blinkchamber.vaultPods" $) "SETUP_DIR" "/data/setup" "SETUP_WITHIN" "900"
+    "VAULT_PRODUCT" (.Values.vault.product | default "openbao") "VAULT_AUTO_UNSEAL" .Values.vault.env.VAULT_AUTO_UNSEAL))) $setup) -}}
 {{ include "blinkchamber.account" $setup }}
 {{- if not .Values.vault.enabled }}
 ---

@@ -15,9 +15,8 @@ import pytest
 import yaml
 
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.chart_values import merge_as_helm, with_chart_defaults
-from blinkchamber.clients.zitadel_setup import BCRYPT_COST
-from blinkchamber.cluster.upstream import UPSTREAM, pinned_releases, values_of, values_without_stand_ins
+from blinkchamber.chart.chart_values import apply_overrides, merge_as_helm, with_chart_defaults
+from blinkchamber.chart.upstream_products import UPSTREAM, pinned_releases, values_of, values_without_stand_ins
 from chaosblink.system import yaml_files
 from chaosblink.waiting import until
 from tests.support.chart.objects import Objects, env, of_kind, pod_templates
@@ -51,9 +50,9 @@ PODS: dict[str, tuple[str, str, str, Json, Json]] = {
 }
 
 
-def value(name: str, path: str) -> Any:
+def value(name: str, path: str, *overrides: str) -> Any:
     """Our value for a release; None if there is none."""
-    found: Any = values_of(RELEASES[name])
+    found: Any = values_of(RELEASES[name], with_chart_defaults(apply_overrides({}, overrides)))
     for key in path.split("."):
         found = (found or {}).get(key)
     return found
@@ -70,7 +69,7 @@ def test_every_release_is_pinned() -> None:
 
 @pytest.mark.parametrize("name", RELEASES)
 def test_values_hold_no_secret_and_only_hosts_that_exist(name: str, render: Callable[[str], Objects]) -> None:
-    text = yaml.safe_dump(values_of(RELEASES[name]))
+    text = yaml.safe_dump(values_of(RELEASES[name], with_chart_defaults({})))
     assert not re.search(r"(?i)(password|token|masterkey):\s*\S", text)
     beside = [each for release in RELEASES.values() if "beside" in release for each in objects_of(release["beside"])]
     found = of_kind([*render(""), *beside], "Service")
@@ -85,10 +84,12 @@ def objects_of(file: str) -> Objects:
 
 
 def test_our_chart_can_be_installed_beside_them(render: Callable[[str], Objects]) -> None:
-    with_chart_defaults(values_without_stand_ins())
-    off = [f"{key}.enabled=false" for key, value in values_without_stand_ins().items() if value.get("enabled") is False]
+    with_chart_defaults(values_without_stand_ins({}))
+    off = [
+        f"{key}.enabled=false" for key, value in values_without_stand_ins({}).items() if value.get("enabled") is False
+    ]
     off.append("network.policies=false")
-    assert len(off) == 5
+    assert len(off) == 6
     objects = render(",".join(off))
     workloads = {item["metadata"]["name"] for item in objects if item["kind"] in ("StatefulSet", "Deployment")}
     assert {"postgresql-ha-postgresql", "redis-master", "edge"} <= workloads
@@ -191,7 +192,7 @@ def test_vault_unseals_itself_after_a_kill(tmp_path: Path) -> None:
 
 def test_zitadel_creates_its_schemas_and_its_page_has_its_version() -> None:
     # zitadel-charts 9.34.0: without this Job, nothing creates the schemas; the page's default is the chart's version.
-    assert value("zitadel", "initJob") == {"enabled": True, "command": "zitadel"}
+    assert (value("zitadel", "initJob.enabled"), value("zitadel", "initJob.command")) == (True, "zitadel")
     assert value("zitadel", "login.image.tag") == value("zitadel", "image.tag")
 
 
@@ -202,8 +203,23 @@ def test_only_an_identity_that_is_set_up_gets_a_role_that_writes_to_vault(render
 
 
 def test_zitadel_need_not_hash_the_test_users_passwords_again() -> None:
-    hasher = value("zitadel", "zitadel.configmapConfig.SystemDefaults.PasswordHasher.Hasher")
-    assert hasher == {"Algorithm": "bcrypt", "Cost": BCRYPT_COST}
+    hasher = value(
+        "zitadel", "zitadel.configmapConfig.SystemDefaults.PasswordHasher.Hasher", "zitadel.env.BCRYPT_COST=7"
+    )
+    assert hasher == {"Algorithm": "bcrypt", "Cost": 7}
+
+
+def test_without_traefik_no_route_names_its_gateway() -> None:
+    for route in ("gateway.httpRoute", "login.gateway.httpRoute"):
+        assert value("zitadel", f"{route}.enabled", "upstream.without={traefik}") is False
+
+
+def test_with_the_users_programs_every_image_is_built_here() -> None:
+    own = "zitadel.program=zitadel,zitadel.login=login"
+    images = {"zitadel": ("image", "login.image"), "vault": ("server.image", "injector.agentImage")}
+    for name, paths in images.items():
+        assert all(value(name, path, own)["repository"].startswith("blinkchamber.test/") for path in paths)
+        assert not any((value(name, path) or {}).get("repository") for path in paths)
 
 
 def test_zitadel_knows_every_setting_of_its_caches() -> None:
@@ -245,10 +261,8 @@ def test_mailus_redis_gets_updates() -> None:
 
 
 def test_the_backup_server_knows_who_unseals_vault() -> None:
-    by_hand = {"VAULT_AUTO_UNSEAL": "false"}
-    assert (
-        values_without_stand_ins()["vault"]["env"] == values_without_stand_ins()["servers"]["backup"]["env"] == by_hand
-    )
+    ours = values_without_stand_ins({})
+    assert ours["vault"]["env"]["VAULT_AUTO_UNSEAL"] == ours["servers"]["backup"]["env"]["VAULT_AUTO_UNSEAL"] == "false"
 
 
 def test_products_live_in_namespaces_of_the_platform() -> None:

@@ -12,10 +12,11 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.chart_values import cheap_security_values, merge_keeping_nulls, with_chart_defaults
+from blinkchamber.chart.chart_values import cheap_security_values, with_chart_defaults
 from blinkchamber.cli import deploy
 from blinkchamber.clients.zitadel_setup import SetupRequest
 from blinkchamber.cluster import generated, release, upstream, zitadel
+from blinkchamber.cluster.release_values import values_for_release
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, NotFound
 from chaosblink.products.identity.route import LoginRoute
@@ -132,6 +133,7 @@ class Cluster(Kept):
 @pytest.fixture
 def kept(monkeypatch: pytest.MonkeyPatch) -> Cluster:
     cluster = Cluster()
+    monkeypatch.delenv(upstream.CHARTS_VARIABLE, raising=False)
     manifest = "---\n".join(json.dumps(definition(kind)) + "\n" for kind in ("Gateway", "HTTPRoute"))
 
     def download(address: str, **_: Any) -> httpx.Response:
@@ -161,10 +163,11 @@ def platform(kept: Cluster, api: Api, monkeypatch: pytest.MonkeyPatch) -> Simple
     return made
 
 
-def install(platform: SimpleNamespace, chosen: Json | None = None) -> None:
-    upstream.install_all(
-        platform, merge_keeping_nulls(cheap_security_values(), chosen or {}), False, 600, lambda _: None
-    )
+def install(platform: SimpleNamespace, chosen: Json | None = None) -> list[str]:
+    overrides = ("upstream.enabled=true", json.dumps(cheap_security_values()), json.dumps(chosen or {}))
+    said: list[str] = []
+    upstream.install(platform, values_for_release("test", overrides, None), False, 600, said.append)
+    return said
 
 
 def test_each_product_is_installed_after_its_prerequisites(platform: SimpleNamespace, kept: Cluster) -> None:
@@ -184,6 +187,29 @@ def test_each_product_is_installed_after_its_prerequisites(platform: SimpleNames
         "new canary",
         "new videoapp",
     ]
+
+
+def test_a_product_that_is_left_out_is_named_and_keeps_its_stand_in(platform: SimpleNamespace, kept: Cluster) -> None:
+    assert "left out: mailu" in install(platform, {"upstream": {"without": ["mailu"]}})
+    assert not [each for each in kept.done if "mailu" in each]
+    assert with_chart_defaults(kept.values["blinkchamber"])["mail"]["enabled"]
+
+
+def test_a_local_chart_of_another_version_is_refused_first(platform, kept, tmp_path, monkeypatch) -> None:
+    (tmp_path / "cert-manager").mkdir()
+    (tmp_path / "cert-manager/Chart.yaml").write_text("version: v1.0.0")
+    monkeypatch.setenv(upstream.CHARTS_VARIABLE, str(tmp_path))
+    with pytest.raises(PlatformError, match=r"has version v1\.0\.0, but our values are for v1\.2"):
+        install(platform)
+    assert kept.done == []
+
+
+def test_a_cluster_without_a_registry_needs_the_users_programs(platform, kept, tmp_path, monkeypatch) -> None:
+    (tmp_path / "nodes" / platform.api.cluster).mkdir(parents=True)
+    monkeypatch.setenv("CHAOSBLINK_CACHE", str(tmp_path))
+    with pytest.raises(PlatformError, match="cannot pull the makers' images"):
+        install(platform)
+    assert kept.done == []
 
 
 def test_an_installation_that_failed_is_continued(platform: SimpleNamespace, kept: Cluster) -> None:
@@ -261,10 +287,7 @@ def test_a_missing_token_of_the_administrator_is_named(platform: SimpleNamespace
 
 
 def test_a_vault_that_is_set_up_by_hand_has_no_role_for_it(platform: SimpleNamespace, kept: Cluster) -> None:
-    said: list[str] = []
-    upstream.install_all(
-        platform, cheap_security_values() | {"vault": {"setup": {"enabled": False}}}, False, 600, said.append
-    )
+    said = install(platform, {"vault": {"setup": {"enabled": False}}})
     assert "set-up" not in kept.done
     assert said[-1].endswith("the suite cannot log in")
 

@@ -13,9 +13,9 @@ import pytest
 
 from blinkchamber import helm
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.chart_values import merge_as_helm
+from blinkchamber.chart.chart_values import merge_as_helm, with_chart_defaults
+from blinkchamber.chart.upstream_products import UPSTREAM, pinned_releases, values_of, values_without_stand_ins
 from blinkchamber.cluster import release_listing, secret_catalogue, zitadel
-from blinkchamber.cluster.upstream import UPSTREAM, pinned_releases, values_of, values_without_stand_ins
 from blinkchamber.locations import CHART
 from chaosblink.system import yaml_files
 from tests.support.chart.objects import Objects, pod_templates
@@ -24,7 +24,14 @@ from tests.support.chart.third_party import CHARTS
 
 pytestmark = pytest.mark.skipif(not CHARTS.is_dir(), reason="the charts of others are not here: CHAOSBLINK_CHARTS")
 
-MADE = {"zitadel-masterkey", "zitadel-config", "login-client", "vault-injector-certs", "cert-manager-webhook-ca"}
+MADE = {
+    "zitadel-masterkey",
+    "zitadel-config",
+    "zitadel-cookies",
+    "login-client",
+    "vault-injector-certs",
+    "cert-manager-webhook-ca",
+}
 MADE |= {chart_names.CA_CONFIG_MAP}
 """What the installer, ZITADEL's first Job, Vault's injector and cert-manager create."""
 REFERS = {
@@ -47,11 +54,14 @@ def documents(texts: dict[str, str]) -> Iterator[dict[str, Any]]:
 def deployed(has_helm: None) -> Objects:  # noqa: ARG001
     """Every object of all releases, each with its namespace."""
     found = list(
-        documents(helm.render(CHART, values_without_stand_ins(), name=chart_names.RELEASE, namespace="blinkchamber"))
+        documents(helm.render(CHART, values_without_stand_ins({}), name=chart_names.RELEASE, namespace="blinkchamber"))
     )
     for release in pinned_releases():
         texts = helm.render(
-            CHARTS / release["chart"], values_of(release), name=release["name"], namespace=release["namespace"]
+            CHARTS / release["chart"],
+            values_of(release, with_chart_defaults({})),
+            name=release["name"],
+            namespace=release["namespace"],
         )
         for each in documents(texts):
             found.append(merge_as_helm({"metadata": {"namespace": release["namespace"]}}, each))
@@ -95,7 +105,9 @@ def referred(part: Any) -> Iterator[tuple[str, str]]:
 
 def pod_of(release_name: str, workload: str) -> dict[str, Any]:
     (release,) = (each for each in pinned_releases() if each["name"] == release_name)
-    texts = helm.render(CHARTS / release["chart"], values_of(release), release_name, release["namespace"])
+    texts = helm.render(
+        CHARTS / release["chart"], values_of(release, with_chart_defaults({})), release_name, release["namespace"]
+    )
     found = [each for each in documents(texts) if each["kind"] in ("Deployment", "StatefulSet")]
     return next(each["spec"]["template"]["spec"] for each in found if each["metadata"]["name"] == workload)
 

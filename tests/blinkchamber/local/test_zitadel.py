@@ -61,11 +61,11 @@ def test_the_stand_in_runs_unless_a_program_is_named(tmp_path: Path) -> None:
 
 def test_login_v2_runs_beside_each_node_only_if_its_folder_is_named(tmp_path: Path) -> None:
     (tmp_path / "apps/login").mkdir(parents=True)
-    (tmp_path / zitadel.LOGIN_SERVER).touch()
+    (tmp_path / zitadel_program.LOGIN_SERVER).touch()
     for folder, servers in (("", None), (str(tmp_path), "identity-0=198.18.0.20 identity-1=198.18.0.21")):
         named = "zitadel.program=zitadel", f"zitadel.login={folder}"
         layout = Layout("try", load_values(named), "198.18.0", namespaces=True)
-        assert zitadel.checked_login_folder(layout.values) == folder
+        assert zitadel_program.checked_login_folder(layout.values) == folder
         assert given(tmp_path, *named).get("LOGIN_FOLDER", "") == folder
         assert start_script_variables(layout, tmp_path, layout.edges[0]).get("ZITADEL_LOGIN") == servers
 
@@ -81,8 +81,8 @@ def test_login_v2_runs_beside_each_node_only_if_its_folder_is_named(tmp_path: Pa
 def test_a_login_v2_that_cannot_work_is_refused(tmp_path: Path, more: str, says: str) -> None:
     values = load_values((f"zitadel.login={tmp_path}", more))
     with pytest.raises(PlatformError, match=says):
-        zitadel.checked_login_folder(values)
-    with pytest.raises(PlatformError, match="needs a local platform"):
+        zitadel_program.checked_login_folder(values)
+    with pytest.raises(PlatformError, match=r"needs upstream\.enabled=true"):
         zitadel_program.for_image(values)
 
 

@@ -132,7 +132,6 @@ def _values() -> dict[str, Any]:
     server["volumes"].append({"name": "kms", "secret": {"secretName": "kms", "defaultMode": 0o555}})
     entrypoint = {"name": "kms", "mountPath": "/usr/local/bin/docker-entrypoint.sh", "subPath": "entrypoint"}
     server["volumeMounts"] += [entrypoint, {"name": "kms", "mountPath": "/kms"}]
-    server["readinessProbe"] = {"path": "/v1/sys/health?standbyok=true"}  # cheaper than starting `vault status`
     small = {
         "image": {"repository": repository, "tag": tag},
         "affinity": "",

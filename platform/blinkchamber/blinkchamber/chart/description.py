@@ -20,7 +20,9 @@ def client_services(target: Target) -> Services:
     postgresql = {**Postgresql.settings, "tables": "chaos_"} | hand_over
     postgresql |= _yes_to("data_may_stay", "takes_prepared_statements")
     redis = _yes_to("data_may_stay", "administrator", "may_overwrite", "never_evicts", "keeps_idle_connections")
-    vault_settings = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE} | hand_over
+    vault_settings = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE}
+    if not vault.is_upstream(target.settings):  # its makers' chart has no start script of ours
+        vault_settings |= hand_over
     vault_settings |= _yes_to("data_may_stay", "may_overwrite")
     if not vault.is_hashicorp(target.settings):
         vault_settings["standby_reads"] = "yes"  # OpenBao's standbys answer reads themselves

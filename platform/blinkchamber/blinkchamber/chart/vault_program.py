@@ -28,7 +28,7 @@ find = PROGRAM.find
 def choose(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
     vault = values["vault"]
     product = vault.get("product")
-    if product == "openbao" or not vault.get("enabled", True):
+    if product == "openbao" or not (product or vault.get("enabled", True)):
         return None
     if vault.get("program"):
         return _for_linux(vault["program"])

@@ -6,14 +6,16 @@ import json
 from collections.abc import Callable
 from typing import Any
 
-from blinkchamber.components.identity import is_stand_in, login_v2_folder, runs_real_zitadel
+from blinkchamber.components.identity import has_login_v2, runs_real_zitadel
+from blinkchamber.components.vault import is_upstream
 
 SET_UP_MODULE = "blinkchamber.clients.zitadel_setup"
 
 
 def identity_needs_set_up(values: dict[str, Any]) -> bool:
+    """Return whether our own chart's identity does."""
     generates_ids = values["zitadel"].get("generatedIds") and values["vault"]["setup"]["enabled"]
-    return runs_real_zitadel(values) or bool(is_stand_in(values) and generates_ids)
+    return bool(values["zitadel"].get("enabled", True) and (runs_real_zitadel(values) or generates_ids))
 
 
 def request_fields(values: dict[str, Any], secret: Callable[[str], str], admin_token: str) -> dict[str, Any]:
@@ -24,7 +26,8 @@ def request_fields(values: dict[str, Any], secret: Callable[[str], str], admin_t
     env = values["zitadel"]["env"]
     only_for_zitadel = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_real_zitadel(values) else {}
     return only_for_zitadel | {
-        **({"login_v2": True} if login_v2_folder(values) else {}),
+        **({"login_v2": True} if has_login_v2(values) else {}),
+        **({"database_password": secret("zitadel-password")} if is_upstream(values) else {}),
         "users": max(1, int(env["SEED_USERS"])),
         "admin_token": admin_token,
         "user_password": secret("user-password"),

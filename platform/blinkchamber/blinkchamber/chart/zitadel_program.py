@@ -14,6 +14,7 @@ from typing import Any
 
 from blinkchamber.chart.programs import Program, cache_path
 from blinkchamber.components.identity import login_v2_folder, runs_real_zitadel
+from blinkchamber.components.vault import is_upstream
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import tool_environment, user_command_environment
@@ -23,21 +24,22 @@ _MIRROR = ("CHAOSBLINK_ZITADEL_RELEASES", "CHAOSBLINK_ZITADEL_CHECKSUM")
 """Variables with which a user names a mirror; the download script reads them."""
 HOW_TO_GET = f"name the program of a version 4, or write `{_RELEASE}` to download it (docs/guides/zitadel.md)"
 PROGRAM = Program("ZITADEL", "zitadel", "--version", rb"zitadel version (\S+)", HOW_TO_GET)
+NODE = Program("Node.js", "node", "--version", rb"v(\d\S+)", "Login v2 needs it, best in version 24")
+LOGIN_SERVER = "apps/login/server.js"
 
 
 def choose(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
-    if not runs_real_zitadel(values):
+    if not (named := values["zitadel"].get("program")):
         return None
     _refuse_fixed_ids(values)
-    named = values["zitadel"]["program"]
     return find(str(_fetch_release(progress)) if named == _RELEASE else named)
 
 
 def for_image(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
     refuse_values_unfit_for_cluster(values)
-    if not runs_real_zitadel(values):
+    if not (named := values["zitadel"].get("program")):
         return None
-    if (named := values["zitadel"]["program"]) == _RELEASE:
+    if named == _RELEASE:
         return _fetch_release(progress)
     program = PROGRAM.locate(named)
     with (
@@ -52,9 +54,27 @@ def for_image(values: dict[str, Any], progress: Callable[[str], None] = lambda _
 
 
 def refuse_values_unfit_for_cluster(values: dict[str, Any]) -> None:
-    if login_v2_folder(values):
-        raise PlatformError("zitadel.login needs a local platform; on a cluster, ZITADEL's own chart has Login v2")
+    if not is_upstream(values) and login_v2_folder(values):
+        raise PlatformError("on a cluster, zitadel.login needs upstream.enabled=true: ZITADEL's own chart has Login v2")
+    if is_upstream(values) and values["zitadel"].get("program") and not login_v2_folder(values):
+        raise PlatformError("with upstream.enabled, zitadel.program needs zitadel.login: name both, or neither")
     _refuse_fixed_ids(values)
+
+
+def checked_login_folder(values: dict[str, Any]) -> str:
+    """Return the absolute path of Login v2, or nothing if the values name none."""
+    if not (named := login_v2_folder(values)):
+        return ""
+    if not values["zitadel"].get("program"):
+        raise PlatformError("zitadel.login needs zitadel.program, because Login v2 does not work with the stand-in")
+    if values["tls"]["everywhere"]:
+        raise PlatformError("zitadel.login needs tls.everywhere=false, because the edge reaches Login v2 without TLS")
+    folder = os.path.realpath(os.path.expanduser(named))  # noqa: PTH111 - Path.expanduser raises for an unknown user
+    if not os.access(Path(folder, LOGIN_SERVER), os.R_OK):
+        raise PlatformError(
+            f"{named} has no {LOGIN_SERVER}: name Login v2's standalone folder (docs/guides/zitadel.md)"
+        )
+    return folder
 
 
 def _refuse_fixed_ids(values: dict[str, Any]) -> None:

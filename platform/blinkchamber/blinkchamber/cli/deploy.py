@@ -47,9 +47,6 @@ images_option = click.option(
 within_option = click.option(
     "--within", default="10m", type=Duration(whole=True), show_default=True, help="Time until everything is ready."
 )
-upstream_option = click.option(
-    "--upstream", is_flag=True, help="Install the products of platform/upstream instead of their stand-ins."
-)
 
 
 @click.group(cls=OneLineErrorGroup, guard=clear_errors, context_settings={"help_option_names": ["-h", "--help"]})
@@ -63,7 +60,7 @@ def main() -> None:
 @context_option
 @images_option
 @within_option
-@upstream_option
+@click.option("--upstream", is_flag=True, help="Install the products of platform/upstream instead of their stand-ins.")
 @click.option("--allow-chaos", is_flag=True, help="Allow chaos there (a kind cluster always allows it).")
 @values_options
 def install(
@@ -75,12 +72,10 @@ def install(
     from blinkchamber.cluster.release_values import values_for_release
 
     say = progress_printer()
-    chosen = values_for_release(context, overrides, images or kind_images_file(context))
-    release = Release(context, say)
     if upstream:
-        products.install_all(release, chosen, allow_chaos, within, say)
-    else:
-        release.install(chosen, allow_chaos, within)
+        overrides = ("upstream.enabled=true", *overrides)
+    chosen = values_for_release(context, overrides, images or kind_images_file(context))
+    products.install(Release(context, say), chosen, allow_chaos, within, say)
 
 
 @main.command()

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 import bcrypt
 import httpx
+import psycopg
 
 from blinkchamber.clients.credentials import CLIENT_SECRET_PATH
 from blinkchamber.clients.zitadel_api import (
@@ -40,8 +41,10 @@ LOGIN_CLIENT_ROLES = ["IAM_LOGIN_CLIENT", "IAM_USER_MANAGER"]
 TOKEN_DAYS = 90
 RENEW_BELOW_DAYS = 30
 TOKEN_EXPIRY_KEY = "token_expires"
-BCRYPT_COST = 10
-"""As in platform/upstream/zitadel.yaml, or ZITADEL would hash each password again at its first login."""
+RELAY_INDEX = (
+    'CREATE INDEX IF NOT EXISTS eventrelay_order ON eventstore.events2 ("position", in_tx_order) WHERE in_tx_order >= 0'
+)
+"""Without it, the event relay reads the whole table four times a second (eventrelay/source.py)."""
 REQUEST_TIMEOUT_S = 10.0
 STORED_SECRETS_GRACE_S = 15.0
 """Seconds for which stored secrets may fail before they are replaced."""
@@ -61,7 +64,10 @@ class SetupRequest:
     user_password: str = field(repr=False)
     vault_password: str = field(repr=False)
     within_s: float = 120.0
-    bcrypt_cost: int = BCRYPT_COST
+    bcrypt_cost: int = 10
+    """ZITADEL's own, or it would hash each password again at its first login."""
+    database_password: str = field(default="", repr=False)
+    """Set if ZITADEL comes from its own chart, which creates no index for the event relay."""
     own_page: bool = False
     """Whether the video application, which has its own login page, needs a client apart from the usual one."""
     login_v2: bool = False
@@ -80,6 +86,8 @@ class BlinkChamberSetup(ZitadelAdministration):
         stored = self._retry(self._read_stored_secret, "Vault's role `clients` reads the suite's secret")
         organization = self._retry(self._default_organization_id, "ZITADEL accepts its administrator's token")
         self._retry(lambda: self._add_users(organization), "ZITADEL has the suite's users")
+        if self._request.database_password:
+            self._retry(self._add_relay_index, "ZITADEL's database has the event relay's index")
         ids, api_application_id = self._retry(
             lambda: self._add_applications(organization), "ZITADEL has the suite's applications"
         )
@@ -94,6 +102,11 @@ class BlinkChamberSetup(ZitadelAdministration):
                     RETRY_EVERY_S,
                 )
         return self._replace_secrets(stored, ids, api_application_id)
+
+    def _add_relay_index(self) -> bool:
+        host, password = self._request.edge, self._request.database_password
+        with psycopg.connect(host=host, user="zitadel", password=password, connect_timeout=5) as database:
+            return bool(database.execute(RELAY_INDEX))
 
     def _replace_secrets(self, stored: dict[str, str], ids: dict[str, str], api_application_id: str) -> dict[str, str]:
         new_secret = ids | self._retry(

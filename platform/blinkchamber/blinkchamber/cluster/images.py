@@ -15,6 +15,8 @@ def build_variables(
     values = with_chart_defaults(values_for_release(context, overrides, None))
     programs = {
         "ZITADEL": zitadel_program.for_image(values, progress),
+        "LOGIN_V2": (login := zitadel_program.checked_login_folder(values)),
+        "NODE_JS": login and zitadel_program.NODE.find()[0],
         "HASHICORP_VAULT": vault_program.choose(values, progress),
     }
     paths = {name: str(path or "") for name, path in programs.items()}

@@ -193,7 +193,7 @@ class Release:
         with self._running_helm("upgrade") as client:
             client.upgrade(CHART, chosen, within_s)
         # Only for ZITADEL itself: if an earlier release installed a stand-in, Vault lacks the role for the set-up.
-        if runs_real_zitadel(chosen):
+        if runs_real_zitadel(chosen) and identity_needs_set_up(with_chart_defaults(chosen)):
             self._set_up_identity(with_chart_defaults(chosen), within_s)
 
     def rollback(self, revision: int | None = None, within_s: int = HELM_TIMEOUT_S) -> None:

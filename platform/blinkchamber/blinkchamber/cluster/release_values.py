@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
@@ -15,9 +16,10 @@ from blinkchamber.chart.chart_values import (
     with_env_as_text,
 )
 from blinkchamber.chart.machine_resources import this_machine
+from blinkchamber.chart.upstream_products import values_without_stand_ins
 from blinkchamber.components.identity import runs_real_zitadel
 from blinkchamber.components.redis import sentinels_have_password
-from blinkchamber.components.vault import is_hashicorp
+from blinkchamber.components.vault import is_hashicorp, is_upstream
 from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.system import text_files, yaml_files
@@ -65,8 +67,11 @@ def values_for_release(
     result is invalid together with the chart's own values.
     """
     chosen: dict[str, Any] = {}
+    given = apply_overrides({}, overrides)
+    if is_upstream(given):
+        overrides = (*overrides, json.dumps(values_without_stand_ins(given)))
     if not upgrade:
-        chosen = default_values_for(context, real_zitadel=runs_real_zitadel(apply_overrides({}, overrides)))
+        chosen = default_values_for(context, real_zitadel=is_upstream(given) or runs_real_zitadel(given))
     if images_file:
         chosen = merge_keeping_nulls(chosen, image_values(images_file))
     chosen = with_env_as_text(apply_overrides(chosen, overrides))
@@ -82,6 +87,8 @@ def refuse_impossible_upgrade(before: dict[str, Any], chosen: dict[str, Any]) ->
             f"{' and '.join(switched)} cannot be changed while the platform runs, because servers are replaced one "
             "by one: uninstall it without --purge and install it again, which keeps all data"
         )
+    if is_upstream(chosen) != is_upstream(before):
+        raise PlatformError("upstream.enabled cannot be changed: install a new platform with it")
     if is_hashicorp(chosen) != is_hashicorp(before):
         raise PlatformError(
             "vault.product cannot be changed, because neither product can unseal the other's data: "

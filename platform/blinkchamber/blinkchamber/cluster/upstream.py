@@ -1,32 +1,25 @@
-"""`deploy-umbrella.sh install --upstream`: installs the makers' own Helm charts in place of our chart's stand-ins.
-
-A `product`, such as Vault, ZITADEL or Mailu, is an entry of platform/upstream/releases.yaml, which pins its chart. Its
-optional keys are:
-
-- `after`: it is installed after our own release, and not before.
-- `replaces`: the values that turn off our chart's version of it.
-- `definitions`: the URL of the custom resource definitions that it needs.
-- `beside`: a file of further objects that its chart lacks.
-- `shared`: an API group. A cluster that has this group has the product already.
-"""
+"""Installs the makers' own Helm charts beside ours, in place of its stand-ins."""
 
 from __future__ import annotations
 
 import json
+import os
 import secrets
 from ipaddress import IPv4Network
-from typing import Any
+from pathlib import Path
 
 import httpx
 
 from blinkchamber import helm
 from blinkchamber.chart import chart_names
-from blinkchamber.chart.chart_values import merge_as_helm, merge_keeping_nulls, with_chart_defaults
+from blinkchamber.chart.chart_values import with_chart_defaults
+from blinkchamber.chart.upstream_products import UPSTREAM, left_out, pinned_releases, values_of, wanted
 from blinkchamber.cluster import vault_product, zitadel
 from blinkchamber.cluster.generated import has_api_group, put_secret, secret_or_none
 from blinkchamber.cluster.release import Progress, Release
 from blinkchamber.cluster.release_listing import RELEASE_SELECTOR
 from blinkchamber.cluster.values import read_deployed
+from blinkchamber.components.identity import login_v2_folder
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError, one_line
 from chaosblink.platforms.kubernetes.allowing import get_if_exists
@@ -34,72 +27,59 @@ from chaosblink.platforms.kubernetes.api import CORE, Api, Json, api_for_context
 from chaosblink.platforms.kubernetes.listing import is_pod_ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.system import text_files, yaml_files
-from chaosblink.system.locations import PLATFORM_FOLDER
 from chaosblink.waiting import wait_or_fail
 
-UPSTREAM = PLATFORM_FOLDER / "upstream"
 CRD_KIND = "CustomResourceDefinition"
 DEFINED_WITHIN_S = 60
+# CHAOSBLINK_CHARTS: A folder with unpacked charts, which `--upstream` takes instead of downloading them.
+CHARTS_VARIABLE = "CHAOSBLINK_CHARTS"
 
 
-def pinned_releases() -> list[dict[str, Any]]:
-    return list(yaml_files.read_yaml(UPSTREAM / "releases.yaml")["releases"])
-
-
-def values_of(product: dict[str, Any]) -> dict[str, Any]:
-    return dict(yaml_files.read_yaml(UPSTREAM / product["values"]))
-
-
-def values_without_stand_ins() -> dict[str, Any]:
-    """Return our chart's values for use with these products: stand-ins are off, and Vault is unsealed with its shares.
-
-    Network policies are off too, because they select our pods by labels that third-party pods do not have.
-    """
-    chosen: dict[str, Any] = {"network": {"policies": False}}
-    for product in pinned_releases():
-        chosen = merge_as_helm(chosen, product.get("replaces", {}))
-    return chosen
-
-
-def install_all(our_release: Release, chosen: Json, allow_chaos: bool, within_s: int, progress: Progress) -> None:
-    """Install these products and our own release, then set up ZITADEL; after a failure, call it again to continue.
-
-    `chosen` are the values for our chart, `within_s` is in seconds for each release.
-    """
-    context = our_release.api.cluster
-    if with_chart_defaults(chosen)["tls"]["everywhere"]:
-        raise PlatformError("--upstream needs tls.everywhere=false, because ZITADEL and Mailu reach Redis without TLS")
-    if vault_product.volumes(our_release.api):
+def install(our_release: Release, chosen: Json, allow_chaos: bool, within_s: int, progress: Progress) -> None:
+    """Install our release, and the products if its values ask for them; after a failure, call it again to continue."""
+    ours, api = with_chart_defaults(chosen), our_release.api
+    if not ours["upstream"]["enabled"]:
+        our_release.install(chosen, allow_chaos, within_s)
+        return
+    if vault_product.volumes(api):
         raise PlatformError(
-            f"{context} has the data of our chart's Vault, which Vault's own chart cannot unseal: "
-            f"{SCRIPTS}/deploy-umbrella.sh uninstall --purge --context {context} removes it with all other data"
+            f"{api.cluster} has the data of our chart's Vault, which Vault's own chart cannot unseal: "
+            f"{SCRIPTS}/deploy-umbrella.sh uninstall --purge --context {api.cluster} removes it with all other data"
         )
+    if _is_registry_free(api.cluster) and not login_v2_folder(ours):
+        raise PlatformError(
+            f"{api.cluster} cannot pull the makers' images: name your builds with zitadel.program and zitadel.login "
+            "(platform/upstream/README.md)"
+        )
+    if names := left_out(ours):
+        progress(f"left out: {', '.join(names)}")
     our_release.prepare(chosen, allow_chaos)
-    install_products(context, after_ours=False, within_s=within_s, progress=progress)
+    # All values first, so that a missing one stops the installation at its start.
+    products = [(product, _values_for_cluster(api, product, ours)) for product in wanted(ours)]
+
+    def install_products(after_ours: bool) -> None:
+        for product, values in products:
+            if bool(product.get("after")) is after_ours:
+                if "definitions" in product:
+                    _install_definitions(api, product["definitions"])
+                Applier(api).apply(_extra_objects(product))
+                progress(f"{product['name']} {product['version']} {_install_one(api, product, values, within_s)}")
+
+    install_products(after_ours=False)
     if our_release.helm_status() == "deployed":
-        our_release.upgrade(merge_keeping_nulls(values_without_stand_ins(), chosen), within_s)
+        our_release.upgrade(chosen, within_s)
     else:
-        our_release.install(merge_keeping_nulls(values_without_stand_ins(), chosen), allow_chaos, within_s)
-    install_products(context, after_ours=True, within_s=within_s, progress=progress)
-    outcome = zitadel.set_up(our_release.api, read_deployed(our_release.api), within_s)
-    progress(f"the suite's clients in ZITADEL: {outcome}")
+        our_release.install(chosen, allow_chaos, within_s)
+    install_products(after_ours=True)
+    progress(f"the suite's clients in ZITADEL: {zitadel.set_up(api, read_deployed(api), within_s)}")
 
 
-def install_products(context: str, after_ours: bool, within_s: int, progress: Progress) -> None:
-    api = api_for_context(context)
-    # Compute the values of all products first, so that a missing one stops the installation at its start.
-    products_with_values = [(product, _values_for_cluster(api, product)) for product in pinned_releases()]
-    for product, values in products_with_values:
-        if bool(product.get("after")) is after_ours:
-            if "definitions" in product:
-                _install_definitions(api, product["definitions"])
-            Applier(api).apply(_extra_objects(product))
-            outcome = _install_one(api, product, values, within_s)
-            progress(f"{product['name']} {product['version']} {outcome}")
+def _is_registry_free(context: str) -> bool:
+    return (chart_names.kind_cache() / "nodes" / context.removeprefix(chart_names.KIND_PREFIX)).is_dir()
 
 
 def uninstall(context: str, progress: Progress, within_s: int = 180) -> None:
-    """Remove the products that `install_products` installed, except shared ones (cert-manager).
+    """Remove the products that `install` installed, except shared ones (cert-manager).
 
     Vault's chart has a webhook, which would refuse the next installation's pods in the namespace `identity`.
     """
@@ -121,9 +101,8 @@ def uninstall(context: str, progress: Progress, within_s: int = 180) -> None:
 
 def _install_one(api: Api, product: Json, values: Json, within_s: int) -> str:
     name = product["name"]
-    chart = product["chart"]
     wait = product.get("wait", True)
-    options = (f"--repo={product['repository']}", f"--version={product['version']}", f"--labels={RELEASE_SELECTOR}")
+    chart, *options = *_source_of(product), f"--labels={RELEASE_SELECTOR}"
     client = helm.Helm(api.cluster, product["namespace"], name)
     try:
         status = client.status()  # empty if it is not installed
@@ -138,11 +117,20 @@ def _install_one(api: Api, product: Json, values: Json, within_s: int) -> str:
             client.install(chart, values, within_s, *options, "--create-namespace", wait=wait)
     except helm.HelmError as error:
         raise PlatformError(
-            f"{name} {product['version']} from {product['repository']}: {error!s:.300}"
-            f"{_unready_pods_suffix(api, product)} "
-            "(--upstream needs the internet; without it the platform runs with stand-ins)"
+            f"{name} {product['version']}: {error!s:.300}{_unready_pods_suffix(api, product)} "
+            "(without the internet, see platform/upstream/README.md)"
         ) from None
     return "installed"
+
+
+def _source_of(product: Json) -> tuple[str, ...]:
+    """Return Helm's arguments for the chart. ZITADEL's schema needs the internet, so none is checked locally."""
+    if not (folder := os.environ.get(CHARTS_VARIABLE)):
+        return product["chart"], f"--repo={product['repository']}", f"--version={product['version']}"
+    chart = Path(folder, product["chart"]).absolute()
+    if (version := yaml_files.read_yaml(chart / "Chart.yaml").get("version")) != product["version"]:
+        raise PlatformError(f"{chart} has version {version}, but our values are for {product['version']}")
+    return str(chart), "--skip-schema-validation"
 
 
 def _unready_pods_suffix(api: Api, product: Json) -> str:
@@ -165,9 +153,9 @@ def _install_definitions(api: Api, url: str) -> None:
         text = httpx.get(url, follow_redirects=True, timeout=30).raise_for_status().text
     except httpx.HTTPError as error:
         raise PlatformError(f"{url}: {one_line(error)} (--upstream needs the internet)") from None
-    wanted = [each for each in yaml_files.load_all(text) if each]
-    Applier(api).apply([each for each in wanted if get_if_exists(api, each) is None])
-    kinds = [each["spec"] for each in wanted if each["kind"] == CRD_KIND]
+    objects = [each for each in yaml_files.load_all(text) if each]
+    Applier(api).apply([each for each in objects if get_if_exists(api, each) is None])
+    kinds = [each["spec"] for each in objects if each["kind"] == CRD_KIND]
     wait_or_fail(lambda: all(_is_served(api, each) for each in kinds), DEFINED_WITHIN_S, f"{url} is in use", every=0.5)
 
 
@@ -177,8 +165,9 @@ def _is_served(api: Api, definition: Json) -> bool:
     return any(each["kind"] == definition["names"]["kind"] for each in resources)
 
 
-def _values_for_cluster(api: Api, product: Json) -> Json:
-    values = values_of(product)
+def _values_for_cluster(api: Api, product: Json, ours: Json) -> Json:
+    _source_of(product)  # refuses a wrong chart
+    values = values_of(product, ours)
     if product["name"] == "zitadel":
         _create_zitadel_secrets(api)
     if product["name"] == "mailu" and "subnet" not in values:
@@ -196,11 +185,12 @@ def _create_zitadel_secrets(api: Api) -> None:
         # The default is a known password.
         "FirstInstance": {"Org": {"Human": {"Password": administrator}}},
     }
-    wanted = {
+    needed = {
+        "zitadel-cookies": {"secret": secrets.token_urlsafe(32).encode()},
         "zitadel-masterkey": {"masterkey": passwords["masterkey"]},
         "zitadel-config": {"config.yaml": json.dumps(settings).encode(), "admin-password": administrator.encode()},
     }
-    for name, values in wanted.items():
+    for name, values in needed.items():
         if secret_or_none(api, "identity", name) is None:
             put_secret(api, "identity", name, values)
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, InstanceGroup, LocalPlan
-from blinkchamber.components.vault import is_hashicorp
+from blinkchamber.components.vault import is_hashicorp, is_upstream
 from chaosblink.components.server import Bound, Library
 from chaosblink.components.tls import TRUSTED_CA_VARIABLE
 from chaosblink.instances import Instance
@@ -29,7 +29,11 @@ CORES_WITH_LOGIN_V2, CORES_WITH_ZITADEL, CORES_WITH_STAND_IN = 1.6, 0.8, 0.45
 
 def runs_real_zitadel(values: dict[str, Any]) -> bool:
     zitadel = values.get("zitadel", {})
-    return bool(zitadel.get("program") and zitadel.get("enabled", True))
+    return bool(zitadel.get("program") or not zitadel.get("enabled", True))
+
+
+def has_login_v2(values: dict[str, Any]) -> bool:
+    return is_upstream(values) or bool(login_v2_folder(values))
 
 
 def login_v2_folder(values: dict[str, Any]) -> str:
@@ -37,7 +41,7 @@ def login_v2_folder(values: dict[str, Any]) -> str:
 
 
 def is_stand_in(values: dict[str, Any]) -> bool:
-    return bool(values.get("zitadel", {}).get("enabled", True)) and not runs_real_zitadel(values)
+    return not runs_real_zitadel(values)
 
 
 class Identity(server.Identity, Deployed):

@@ -27,6 +27,11 @@ data).
 """
 
 
+def is_upstream(values: dict[str, Any]) -> bool:
+    """Return whether Vault and ZITADEL come from their makers' charts."""
+    return bool(values.get("upstream", {}).get("enabled"))
+
+
 def is_hashicorp(values: dict[str, Any]) -> bool:
     return bool(values.get("vault", {}).get("product") == "vault")
 
@@ -38,9 +43,14 @@ class Vault(server.Vault, Deployed):
         ),
     )
     certificate = (HOST,)
-    rules_off: ClassVar = {"vault-audit": "No role may list the audit devices; the suites read the audit log instead."}
     settings: ClassVar = {"host": HOST}
     secrets: ClassVar = {CA_CERT_KEY: CA_CERT_KEY, "role_id": "chaos-role-id", "secret_id": "chaos-secret-id"}
+
+    @property
+    def rules_off(self) -> dict[str, str]:  # type: ignore[override]
+        off = {"vault-audit": "No role may list the audit devices; the suites read the audit log instead."}
+        by_hook = {"vault-auto-unseal": "A hook in its pods unseals it, as each kill shows."}
+        return off | by_hook if is_upstream(self.target.settings) else off
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
@@ -70,7 +80,7 @@ class Vault(server.Vault, Deployed):
 
     def version(self) -> str:
         values = self.target.settings
-        if not self.instances() or not values.get("vault", {}).get("enabled", True):
+        if not self.instances() or not (is_hashicorp(values) or values.get("vault", {}).get("enabled", True)):
             return super().version()
         return f"{'HashiCorp Vault' if is_hashicorp(values) else 'OpenBao'} {super().version()}"
 

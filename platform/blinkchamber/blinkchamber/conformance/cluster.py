@@ -9,15 +9,17 @@ from contextlib import contextmanager
 import httpx
 
 from blinkchamber.chart import chart_names
+from blinkchamber.chart.upstream_products import pinned_releases
+from blinkchamber.cluster.release_listing import layout_for
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.components.tls import without_strict_x509
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.platforms.kubernetes.names import COMPONENT_LABEL
 
 API_TIMEOUT_S = 15.0
-NAME = "app.kubernetes.io/name"
+NAME, INSTANCE = "app.kubernetes.io/name", "app.kubernetes.io/instance"
+MAKERS_RELEASES = {product["name"] for product in pinned_releases()}
 
 
 def as_release(target: Target) -> ReleaseTarget:
@@ -69,6 +71,12 @@ def platform_pods(target: Target) -> list[Json]:
     return found
 
 
+def our_charts_pods(target: Target) -> list[Json]:
+    found = [pod for pod in platform_pods(target) if pod["metadata"]["labels"].get(INSTANCE) not in MAKERS_RELEASES]
+    assert found, "our chart has no pod"
+    return found
+
+
 def running_server_pods(target: Target) -> list[Json]:
     return [pod for pod in platform_pods(target) if pod["status"].get("phase") == "Running" and _is_of_server(pod)]
 
@@ -93,7 +101,7 @@ def disruption_budgets(target: Target, component: str) -> list[Json]:
     found = [
         one
         for one in list_objects(target, BUDGETS)
-        if one["spec"]["selector"]["matchLabels"].get(COMPONENT_LABEL) == component
+        if layout_for(one["spec"]["selector"]["matchLabels"]).component == component
     ]
     assert found, f"{component} has no budget"
     return found

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, NoReturn
 import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
+from blinkchamber.components.vault import is_upstream
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 
@@ -24,6 +25,11 @@ DOES_NOT_APPLY = "does not apply: "
 def does_not_apply(why: str) -> NoReturn:
     """Skip a test about something that this platform does not have. Any other skipped test should have run."""
     pytest.skip(DOES_NOT_APPLY + why)
+
+
+def needs_our_chart(target: Target, component: str) -> None:
+    if is_upstream(target.settings) and component in ("vault", "injector", "identity"):
+        does_not_apply(f"this test describes our chart's pods, and {component} comes from its makers' chart")
 
 
 def instances_or_skip(target: Target, component: str) -> list[Instance]:

@@ -228,7 +228,8 @@ class PlatformCluster:
 
 def _install_release_and_agents(api: Api, options: str, overrides: tuple[str, ...], progress: Progress) -> None:
     from blinkchamber.chart.chart_names import kind_images_file
-    from blinkchamber.cluster.release import Release
+    from blinkchamber.cluster import upstream
+    from blinkchamber.cluster.release import HELM_TIMEOUT_S, Release
     from blinkchamber.cluster.release_values import values_for_release
 
     release = Release(api.cluster, progress)
@@ -242,7 +243,7 @@ def _install_release_and_agents(api: Api, options: str, overrides: tuple[str, ..
     release.prepare(wanted)
     with ThreadPoolExecutor(max_workers=1) as pool:
         agents = pool.submit(allow_chaos, api, values.suite_image(wanted), options, "", progress)
-        release.install(wanted)
+        upstream.install(release, wanted, False, HELM_TIMEOUT_S, progress)
         agents.result()
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import filelock
 
 from blinkchamber import creator
-from blinkchamber.chart import vault_program
+from blinkchamber.chart import vault_program, zitadel_program
 from blinkchamber.chart.chart_values import merge_keeping_nulls
 from blinkchamber.local import address_ranges, network, preflight, zitadel
 from blinkchamber.local.layout import Layout
@@ -46,8 +46,8 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
     """
     if not name.replace("-", "").isalnum() or len(name) > 30:
         raise PlatformError(f"--name {name!r}: use up to 30 letters, digits and hyphens")
-    login_folder = zitadel.checked_login_folder(values)
-    node_binary = zitadel.NODE.find()[0] if login_folder else None
+    login_folder = zitadel_program.checked_login_folder(values)
+    node_binary = zitadel_program.NODE.find()[0] if login_folder else None
     values = merge_keeping_nulls(values, {"zitadel": {"login": login_folder}})
     clash = "its application has a login page at the address of Login v2" if login_folder else ""
     if values["storage"]["enabled"] and (why := clash or preflight.why_volume_cannot_mount()):

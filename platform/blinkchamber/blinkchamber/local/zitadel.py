@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import subprocess
 import sys
@@ -13,41 +12,24 @@ from secrets import token_urlsafe
 from typing import Any
 
 from blinkchamber.chart import zitadel_clients, zitadel_program
-from blinkchamber.chart.programs import Program
-from blinkchamber.components.identity import login_v2_folder, runs_real_zitadel
+from blinkchamber.components.identity import login_v2_folder
+from blinkchamber.components.vault import is_upstream
 from blinkchamber.local.environment import system_user_of
 from blinkchamber.local.target import LocalTarget
 from chaosblink.instances import PlatformError
 from chaosblink.system.environment import server_environment
 from chaosblink.system.state import write_private
 
-NODE = Program("Node.js", "node", "--version", rb"v(\d\S+)", "Login v2 needs it, best in version 24")
-LOGIN_SERVER = "apps/login/server.js"
-
 
 def program(values: dict[str, Any], namespaces: bool, progress: Callable[[str], None] = lambda _: None) -> Path | None:
-    if runs_real_zitadel(values) and not namespaces:
+    if is_upstream(values):
+        raise PlatformError("upstream.enabled needs a cluster: add --target kind")
+    if values["zitadel"].get("program") and not namespaces:
         raise PlatformError(
             "ZITADEL listens on every address, so its nodes need network namespaces: run as root without "
             "`--network loopback`, or leave out zitadel.program"
         )
     return zitadel_program.choose(values, progress)
-
-
-def checked_login_folder(values: dict[str, Any]) -> str:
-    """Return the absolute path of Login v2, or nothing if the values name none."""
-    if not (named := login_v2_folder(values)):
-        return ""
-    if not runs_real_zitadel(values):
-        raise PlatformError("zitadel.login needs zitadel.program, because Login v2 does not work with the stand-in")
-    if values["tls"]["everywhere"]:
-        raise PlatformError("zitadel.login needs tls.everywhere=false, because the edge reaches Login v2 without TLS")
-    folder = os.path.realpath(os.path.expanduser(named))  # noqa: PTH111 - Path.expanduser raises for an unknown user
-    if not os.access(Path(folder, LOGIN_SERVER), os.R_OK):
-        raise PlatformError(
-            f"{named} has no {LOGIN_SERVER}: name Login v2's standalone folder (docs/guides/zitadel.md)"
-        )
-    return folder
 
 
 def set_up(target: LocalTarget) -> None:

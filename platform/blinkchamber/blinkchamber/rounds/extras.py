@@ -71,7 +71,7 @@ class PlatformExtras(Extras):
 
     def cores_under_load(self) -> float:
         values = self.target.settings
-        if identity.login_v2_folder(values):
+        if identity.has_login_v2(values):
             return identity.CORES_WITH_LOGIN_V2
         return identity.CORES_WITH_ZITADEL if identity.runs_real_zitadel(values) else identity.CORES_WITH_STAND_IN
 

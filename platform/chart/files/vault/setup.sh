@@ -146,8 +146,9 @@ step() {
 # HashiCorp Vault ignores the audit devices in server.hcl, and OpenBao refuses them from the API.
 enable_audit() {
   [ "${VAULT_PRODUCT:-openbao}" = vault ] || return 0
-  audit_device file audit.log
-  audit_device spare audit-spare.log
+  logs=${AUDIT_LOGS:-audit.log audit-spare.log} # the paths in Vault's pods, if another chart runs them
+  audit_device file "${logs% *}"
+  audit_device spare "${logs#* }"
 }
 
 # audit_device NAME FILE
