@@ -104,7 +104,10 @@ def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
     if not platform_cores or settings_fix_logins:
         return chosen
     boot_takes_our_cores = loses_a_node and names.in_pod() and node_cores < _CORES_FOR_A_BOOT
-    return _with_arrivals(chosen, cores, hash_ms, boot_takes_our_cores)
+    # Only a platform that needs more than a whole core, as one with Login v2 does, can be too heavy for the low load.
+    needed = platform_cores + (KUBERNETES_CORES if names.in_pod() else 0)
+    is_too_heavy = platform_cores > rate_choice.ROUND_CORES and cores < needed
+    return _with_arrivals(chosen, cores < _CORES_FOR_THE_LOW_LOAD or is_too_heavy, hash_ms, boot_takes_our_cores)
 
 
 def _may_share_cores_with_servers(target: Target) -> bool:
@@ -122,7 +125,7 @@ def _cores_for_usual_load(platform_cores: float, hash_ms: float) -> float:
     return platform_cores + hashing_cores
 
 
-def _with_arrivals(chosen: Rates, cores: float, hash_ms: float, boot_takes_our_cores: bool) -> Rates:
+def _with_arrivals(chosen: Rates, lacks_cores: bool, hash_ms: float, boot_takes_our_cores: bool) -> Rates:
 
     def with_arrival_rate(load: float, why_lower: str = "") -> Rates:
         return replace(chosen, people=load, lowered_because=why_lower if load < rates.USUAL_LOAD else "")
@@ -135,7 +138,7 @@ def _with_arrivals(chosen: Rates, cores: float, hash_ms: float, boot_takes_our_c
         return with_arrival_rate(LOW_LOAD, "a lost node boots again on the same cores")
     if "pace" in chosen.given:  # the settings overrule our estimate of the spare cores
         return with_arrival_rate(rates.USUAL_LOAD)
-    if cores < _CORES_FOR_THE_LOW_LOAD:
+    if lacks_cores:
         return with_arrival_rate(LOWEST_LOAD, NO_CPU_REASON)
     return with_arrival_rate(_highest_load_for(chosen.spare_cores or 0), NO_CPU_REASON)
 

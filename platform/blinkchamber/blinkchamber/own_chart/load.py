@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from kubernetes.utils import parse_quantity
 
-from blinkchamber.components.identity import CORES_WITH_STAND_IN, CORES_WITH_ZITADEL
+from blinkchamber.components.identity import CORES_WITH_STAND_IN, CORES_WITH_ZITADEL, LOGIN_V2_S
 from blinkchamber.own_chart.set_up import IDENTITY
 from chaosblink.components.installers import COMPONENT_LABEL
 from chaosblink.conformance.charts.objects import text_at
@@ -23,7 +23,7 @@ from chaosblink.runs.rate_choice import BUSY_SHARE
 from chaosblink.runs.rates import QUARTER_PACE, USUAL_LOAD
 from chaosblink.runs.run_rates import KUBERNETES_CORES, LOGINS_PER_SECOND, LOW_LOAD, LOWEST_LOAD
 
-_ZITADEL_S, _LOGIN_V2_S = 0.08, 0.115
+_ZITADEL_S = 0.08
 """The CPU seconds of one login, without its password hash."""
 _USUAL_REPLICAS = 2
 """Those with which CORES_WITH_ZITADEL was measured. Each further one runs all projections, and has its own pool."""
@@ -52,7 +52,7 @@ def choose(release: Release, platform: Json, options: Options, machine_cores: fl
     has_login_v2 = "login_service" in platform[IDENTITY] and platform[IDENTITY].get("login") != "api"
     cost = int(platform[IDENTITY].get(BCRYPT_COST, USUAL_BCRYPT_COST))
     hash_s = USUAL_HASH_MS / 1000 * 2.0 ** (cost - USUAL_BCRYPT_COST)
-    page_s = _LOGIN_V2_S if has_login_v2 else 0
+    page_s = LOGIN_V2_S if has_login_v2 else 0
     replicas = max(_USUAL_REPLICAS, sum(server.workload.replicas for server in servers))
     base = CORES_WITH_STAND_IN if any("stand-in" in server.image for server in servers) else CORES_WITH_ZITADEL
     cores = base * replicas / _USUAL_REPLICAS + LOGINS_PER_SECOND * page_s

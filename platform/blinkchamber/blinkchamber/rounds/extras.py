@@ -70,9 +70,11 @@ class PlatformExtras(Extras):
         return ["edge", "eventrelay", *optional]
 
     def cores_under_load(self) -> float:
+        from chaosblink.runs.run_rates import LOGINS_PER_SECOND
+
         values = self.target.settings
         if identity.has_login_v2(values):
-            return identity.CORES_WITH_LOGIN_V2
+            return identity.CORES_WITH_ZITADEL + LOGINS_PER_SECOND * identity.LOGIN_V2_S
         return identity.CORES_WITH_ZITADEL if identity.runs_real_zitadel(values) else identity.CORES_WITH_STAND_IN
 
     def services(self) -> Services:
