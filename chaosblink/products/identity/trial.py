@@ -32,6 +32,8 @@ REMEDIES = {
     "invalid (user )?credentials|password is invalid|invalid.*password|failed to authenticate": (
         "correct username and password in its Secret"
     ),
+    # Login v2 says the same if its database fails, so this refusal cannot count towards a lockout.
+    "could not create session": "correct username and password in its Secret, or see ZITADEL's log",
     "^authorize:.*redirect_uri": "register redirect_uri with the application",
     "^session:401": "correct login_client_token in its Secret, or repeat `set-up`, whose token lasts a day",
     "^session:40[34].*(membership|permission)": _GRANT_ROLE,

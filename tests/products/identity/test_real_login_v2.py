@@ -93,15 +93,13 @@ def test_our_client_makes_the_same_requests_as_chromium(zitadel, check):
 
 
 @pytest.mark.parametrize("account", [{}, {"without": "login_client_token", "login": "forms"}])
-def test_sessions_are_ended_and_a_wrong_password_is_counted_as_zitadel_does(zitadel, check, account, tmp_path):
+def test_sessions_are_ended_and_a_wrong_password_is_named_after_one_login(zitadel, check, account):
     kinds = "session.added", "session.terminated", "user.human.password.check.failed"
     before = [*map(zitadel.count_events, kinds)]
     assert check(**account) == ([], {"through": login_v2.VIA_FORMS})
     [line], _ = check(**account, password="wrong")
-    assert 'password:refused "Failed to authenticate."; correct username and password' in line
-    [refusals] = tmp_path.glob("account.refused-*")
+    assert 'password:refused "Could not create session for user"; correct username and password' in line
     assert [zitadel.count_events(kind) - count for kind, count in zip(kinds, before, strict=True)] == [2, 2, 2]
-    assert len(refusals.read_text().split()) == 2
 
 
 @pytest.mark.parametrize("requests_before", range(1, 6))

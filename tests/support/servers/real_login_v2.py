@@ -50,9 +50,8 @@ class Proxy:
         link = http.client.HTTPConnection("127.0.0.1", LOGIN_PORT if is_for_login else API_PORT)
         link.request(request.command, request.path, body.encode(), headers)
         with link.getresponse() as answer:
-            kept = [
-                each for each in answer.getheaders() if each[0].lower() not in ("content-length", "transfer-encoding")
-            ]
+            of_that_link = "connection", "content-length", "keep-alive", "transfer-encoding"
+            kept = [each for each in answer.getheaders() if each[0].lower() not in of_that_link]
             return answer.status, answer.read().decode(errors="replace"), [*kept, ("connection", "close")]
 
 
