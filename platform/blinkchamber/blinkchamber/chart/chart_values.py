@@ -140,8 +140,6 @@ def _refuse_impossible_combinations(values: Values) -> None:
     vault = values["vault"]
     if vault.get("program") and vault.get("product") == "openbao":
         raise PlatformError("vault.program is the path of HashiCorp Vault: omit it with vault.product=openbao")
-    if values["upstream"]["enabled"] and values["tls"]["everywhere"]:
-        raise PlatformError("--upstream needs tls.everywhere=false, because ZITADEL and Mailu reach Redis without TLS")
     database, redis = values["postgresql-ha"]["postgresql"], values["redis"]
     for variables in (database["env"], redis["env"], redis["sentinel"]["env"]):
         for name in ALLOWED_ENV_VALUES.keys() & variables.keys():

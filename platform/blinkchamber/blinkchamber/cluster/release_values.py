@@ -75,7 +75,8 @@ def values_for_release(
     if images_file:
         chosen = merge_keeping_nulls(chosen, image_values(images_file))
     chosen = with_env_as_text(apply_overrides(chosen, overrides))
-    with_chart_defaults(chosen)  # only to check them
+    if with_chart_defaults(chosen)["tls"]["everywhere"] and is_upstream(given) and not upgrade:
+        raise PlatformError("--upstream needs tls.everywhere=false, because ZITADEL and Mailu reach Redis without TLS")
     return chosen
 
 
