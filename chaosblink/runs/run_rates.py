@@ -98,15 +98,18 @@ def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
         # ours, so we never count on more than one round needs.
         our_pods_limit = allowed_cores() / machine_slowness
         spare_cores = min(spare_cores - KUBERNETES_CORES, our_pods_limit, rate_choice.ROUND_CORES)
+    # Only a platform that needs more than a whole core, as one with Login v2 does, can be too heavy for the low load.
+    needed = platform_cores + (KUBERNETES_CORES if names.in_pod() else 0)
+    is_too_heavy = platform_cores > rate_choice.ROUND_CORES and cores < needed
+    if is_too_heavy and (login := costs.get(rates.LOGIN_PATH)):
+        login_ms = 1000 * platform_cores / LOGINS_PER_SECOND + hash_ms
+        costs[rates.LOGIN_PATH] = PathCost(login.usual_ms, login_ms * machine_slowness)
     chosen = rate_choice.default_rates(costs, spare_cores=round(max(0.0, spare_cores), 2), settings=target.settings)
 
     settings_fix_logins = "users" in chosen.given or "logins" in chosen.given
     if not platform_cores or settings_fix_logins:
         return chosen
     boot_takes_our_cores = loses_a_node and names.in_pod() and node_cores < _CORES_FOR_A_BOOT
-    # Only a platform that needs more than a whole core, as one with Login v2 does, can be too heavy for the low load.
-    needed = platform_cores + (KUBERNETES_CORES if names.in_pod() else 0)
-    is_too_heavy = platform_cores > rate_choice.ROUND_CORES and cores < needed
     return _with_arrivals(chosen, cores < _CORES_FOR_THE_LOW_LOAD or is_too_heavy, hash_ms, boot_takes_our_cores)
 
 

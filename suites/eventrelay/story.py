@@ -168,7 +168,7 @@ def _mistypes(client: httpx.Client, session: str) -> None:
 
 
 async def _logs_in(target: Target, person: Person) -> None:
-    route = login_route(target)
+    route = replace(login_route(target), way="api")
     async with asyncio.timeout(LOGIN_S):
         attempt = Attempt("conformance", 0, 0, LOGIN_S)
         await log_in(route, rotate_addresses(route.address), context_trusting(route.ca_file), person, attempt)

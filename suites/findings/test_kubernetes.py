@@ -19,7 +19,6 @@ from blinkchamber.locations import CHART
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 
-COMPONENT = "app.kubernetes.io/component"
 REPLICATED = ("vault", "postgresql", "redis", "sentinel", "identity")
 
 
@@ -27,8 +26,7 @@ REPLICATED = ("vault", "postgresql", "redis", "sentinel", "identity")
 @pytest.mark.parametrize("component", REPLICATED)
 def test_11_a_disruption_budget_protects(target: Target, component: str) -> None:
     """A disruption budget allows only one pod to be evicted at a time."""
-    budgets = cluster.list_objects(target, "apis/policy/v1:poddisruptionbudgets")
-    its_budgets = [one for one in budgets if one["spec"]["selector"]["matchLabels"].get(COMPONENT) == component]
+    its_budgets = cluster.disruption_budgets(target, component)
     assert sum(one["status"]["expectedPods"] for one in its_budgets) == len(target.instances(component))
     for one in its_budgets:  # Redis has one per set
         assert one["status"]["disruptionsAllowed"] == 1, f"{one['metadata']['name']}: {one['status']}"

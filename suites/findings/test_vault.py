@@ -13,8 +13,8 @@ from pathlib import Path
 import httpx
 import pytest
 
-from blinkchamber.components.vault import HOST, Vault
-from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, run_in_instance
+from blinkchamber.components.vault import HOST, Vault, is_upstream
+from blinkchamber.conformance.exposure import does_not_apply, instances_or_skip, needs_our_chart, run_in_instance
 from blinkchamber.conformance.scratch import UNUSED_ADDRESS, ScratchVault, ScratchVaultFactory, scratch_vaults
 from blinkchamber.conformance.vault_roles import vault_as
 from blinkchamber.conformance.wire import wire
@@ -183,6 +183,7 @@ def joined(server: ScratchVault) -> bool:
 
 def test_3_every_node_of_the_platform_knows_every_other(target: Target) -> None:
     """Every Vault server is configured to join through any of the others."""
+    needs_our_chart(target, "vault")
     for instance in instances_or_skip(target, "vault"):
         configuration = run_in_instance(target, instance, ["sh", "-c", 'cat "$DATA/instance.hcl"'])
         addresses = [line.split('"')[1] for line in configuration.splitlines() if "leader_api_addr" in line]
@@ -365,7 +366,8 @@ def test_16_operator_init_fails_on_a_vault_that_set_itself_up(target: Target) ->
     This is safe on the live platform, because Vault refuses before it changes anything.
     """
     with vault_as(target) as vault:
-        answer = vault.ask("PUT", "sys/init", {"recovery_shares": 1, "recovery_threshold": 1})
+        shares = "secret" if is_upstream(target.settings) else "recovery"  # each seal refuses the other's
+        answer = vault.ask("PUT", "sys/init", {f"{shares}_shares": 1, f"{shares}_threshold": 1})
     assert answer.status_code == 400
     assert "already initialized" in answer.text
 

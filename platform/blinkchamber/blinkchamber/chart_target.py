@@ -28,12 +28,13 @@ class ChartTarget(Target):
         return client_services(self)
 
     def facts(self) -> dict[str, Any]:
-        from chaosblink.recording.files import OPTIONAL_RECORDINGS  # only a run needs it
+        from chaosblink.recording.files import FORM_LOGINS, OPTIONAL_RECORDINGS  # only a run needs them
 
         facts: dict[str, Any] = {"versions": self.versions(COMPONENT_CLASSES), "words": promised.WORDS}
         facts["stand_ins"] = stand_ins.in_use(self) | promised.SCRIPTS
         if identity.runs_real_zitadel(self.settings):  # only then is the use of the cache recorded
-            facts["records"] = list(OPTIONAL_RECORDINGS)
+            unrecorded = FORM_LOGINS if identity.has_login_v2(self.settings) else ""  # all logins then use its forms
+            facts["records"] = [name for name in OPTIONAL_RECORDINGS if name != unrecorded]
         return facts
 
     def option_for_fewer_servers(self) -> str:

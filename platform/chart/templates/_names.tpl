@@ -128,7 +128,7 @@ values of an earlier release, which has no list of databases.
 {{- else if eq .component "pgpool" -}}{{ include "blinkchamber.pgpoolPods" $root }}
 {{- else if eq .component "redis" -}}{{ include "blinkchamber.redisMasterPods" $root }} {{ include "blinkchamber.redisReplicaPods" $root }}
 {{- else if eq .component "sentinel" -}}{{ include "blinkchamber.sentinelPods" $root }}
-{{- else if eq .component "identity" -}}identity={{ include "blinkchamber.host" (merge (dict "service" (ternary "zitadel-nodes" "zitadel" $values.zitadel.enabled)) .) }}
+{{- else if eq .component "identity" -}}identity={{ include "blinkchamber.host" (merge (dict "service" "zitadel-nodes") .) }}
 {{- else if eq .component "edge" -}}{{ include "blinkchamber.pods" (merge (dict "stem" "edge" "service" "edge-nodes" "count" (include "blinkchamber.edges" $root)) .) }}
 {{- else if eq .component "eventrelay" -}}{{ include "blinkchamber.pods" (merge (dict "stem" "eventrelay" "service" "eventrelay-nodes" "count" $values.eventrelay.replicaCount) .) }} {{ include "blinkchamber.pods" (merge (dict "stem" "eventconsumer" "service" "eventconsumer-nodes" "count" $values.eventrelay.consumer.replicaCount) .) }}
 {{- else -}}

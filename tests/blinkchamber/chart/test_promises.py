@@ -87,8 +87,7 @@ def test_every_server_is_probed_and_liveness_asks_only_the_server_itself(objects
 
 def test_only_pods_that_use_the_api_have_a_token(objects: Objects) -> None:
     for name, pod in pod_templates(objects).items():
-        may = name in ("vault", "vault-agent-injector", "certificates") or name.startswith("vault-setup")
-        may |= name == "edge" and "zitadel" in pod_templates(objects)  # it watches those pods
+        may = name in ("vault", "vault-agent-injector", "certificates", "edge") or name.startswith("vault-setup")
         assert pod["spec"]["automountServiceAccountToken"] is may, name
         assert pod["spec"]["enableServiceLinks"] is False, name
     accounts = {(a["metadata"]["namespace"], a["metadata"]["name"]) for a in of_kind(objects, "ServiceAccount")}

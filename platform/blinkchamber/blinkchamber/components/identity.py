@@ -25,8 +25,8 @@ HOST = server.HOST
 
 CORES_WITH_ZITADEL, CORES_WITH_STAND_IN = 0.8, 0.45
 """The cores that a platform's servers need under the usual load of logins, on our reference machine."""
-LOGIN_V2_S = 0.115
-"""The CPU seconds that Login v2 adds to one login there."""
+LOGIN_V2_S = 0.3
+"""The CPU seconds that Login v2 adds to one login there. Over half go into its requests to ZITADEL."""
 
 
 def runs_real_zitadel(values: dict[str, Any]) -> bool:

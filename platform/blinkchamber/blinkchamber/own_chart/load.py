@@ -23,7 +23,7 @@ from chaosblink.runs.rate_choice import BUSY_SHARE
 from chaosblink.runs.rates import QUARTER_PACE, USUAL_LOAD
 from chaosblink.runs.run_rates import KUBERNETES_CORES, LOGINS_PER_SECOND, LOW_LOAD, LOWEST_LOAD
 
-_ZITADEL_S = 0.08
+_ZITADEL_S, _LOGIN_V2_ITSELF_S = 0.08, 0.115
 """The CPU seconds of one login, without its password hash."""
 _USUAL_REPLICAS = 2
 """Those with which CORES_WITH_ZITADEL was measured. Each further one runs all projections, and has its own pool."""
@@ -67,7 +67,7 @@ def choose(release: Release, platform: Json, options: Options, machine_cores: fl
         [
             ((machine_cores - KUBERNETES_CORES) / needed, of_machine),
             *_shares_within_limits(servers, _ZITADEL_S + hash_s),
-            *_shares_within_limits(pages if has_login_v2 else [], page_s),
+            *_shares_within_limits(pages if has_login_v2 else [], _LOGIN_V2_ITSELF_S),
         ]
     )
     carried = USUAL_LOAD * share * _USABLE_SHARE

@@ -107,7 +107,8 @@ class PlatformExtras(Extras):
     def watching(self, component: str, folder: Path) -> Iterator[None]:
         from blinkchamber.rounds import cache_watch, forms_watch
 
-        has_forms = identity.runs_real_zitadel(self.target.settings)
+        values = self.target.settings
+        has_forms = identity.runs_real_zitadel(values) and not identity.has_login_v2(values)  # or all logins use them
         forms = (
             forms_watch.recording_form_logins(routes.login_route(self.target), folder) if has_forms else nullcontext()
         )
