@@ -53,7 +53,7 @@ test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on 
 	$(INSTALL) busybox-static etcd-server keepalived mmdebstrap patroni python3-etcd qemu-system-x86
 	$(TOX) run -q -e tests-hosts
 
-kind: packages-kind-only $(TOX) ## `make chaos` on a new kind cluster; CHART=FOLDER VALUES="a.yaml b.yaml" tests your own chart, FROM=v1.4.0 its upgrade
+kind: packages-kind-only $(TOX) ## `make chaos` on a new kind cluster; CHART=FOLDER VALUES="a.yaml b.yaml" tests your own chart, FROM=v1.4.0 its upgrade; OPTIONS=--upstream the makers' charts
 ifneq ($(CHART),)
 	$(TOX) run -qq -e chart -- --chart "$$CHART" $(VALUES:%=-f %) $(if $(FROM),--upgrade-from "$$FROM") $(ROUNDS:%=--rounds %) $(OPTIONS)
 else ifeq ($(origin VALUES),command line)

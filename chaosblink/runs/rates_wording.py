@@ -60,7 +60,7 @@ def _why_below_usual(rates: Rates) -> Iterator[str]:
         yield f"We probe less often, because {why}"
     login = rates.paths.get(LOGIN_PATH)
     if login and "logins" not in rates.given and login.interval_ms > login.usual_ms * rates.pace:
-        yield f"Logins are rarer, because each needs {login.cost_ms:.0f} ms of CPU for its password hash or its pages"
+        yield f"Logins are rarer, because each needs {login.cost_ms:.0f} ms of CPU (see `bcrypt_cost`)"
 
 
 def _users_in_words(rates: Rates) -> str:

@@ -10,6 +10,7 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from dataclasses import replace
 from typing import Any
 
 import psycopg
@@ -139,7 +140,7 @@ def test_10_identity_writes_its_events_into_the_database_alone(target: Target) -
     with held(target) as lists, Redis(target).client() as cache:
         with without_relay(target, lists):
             in_database, in_lists = events_of(target), lists.events()
-            login_once(login_route(target))
+            login_once(replace(login_route(target), way="api"))
             until(lambda: events_of(target) > in_database, 5, "the login's events are in the database")
             assert lists.events() == in_lists
             assert list(cache.scan_iter(EVERY_KEY, count=1000)) == []

@@ -91,6 +91,12 @@ def test_a_costly_password_hash_gets_fewer_logins(machine, cores, cost, interval
     assert (found.paths["login"].interval_ms, found.arrival_rate) == (interval_ms, load)
 
 
+@pytest.mark.parametrize(("cores", "slowness", "interval_ms"), [(8, 1, 200), (2, 1, 1600), (2, 2, 3200)])
+def test_a_platform_that_is_too_heavy_gets_fewer_timed_logins(machine, cores, slowness, interval_ms):
+    machine(cores, slowness)
+    assert run_rates.choose_rates(Unreachable(2.6)).paths["login"].interval_ms == interval_ms
+
+
 def test_servers_elsewhere_get_careful_rates_that_can_still_time_an_outage(machine):
     machine(64)
     found = run_rates.choose_rates(Unreachable(NO_ARRIVALS, cost="", local=False, paths=["cart"]))

@@ -76,7 +76,7 @@ def test_an_expensive_password_hash_slows_only_the_paths_that_log_in() -> None:
     chosen = rate_choice.default_rates(USUAL | {"login": PathCost(200, 1000)}, QUIET, {})
     assert factors(chosen) == dict.fromkeys(("login", "dovecot/fresh", "dovecot/read", "dovecot/webmail"), 16)
     assert (chosen.users, chosen.think_s) == (1, 3.2)
-    assert "hash of 1000 ms (`bcrypt_cost`). An outage of logins under 3.2 s can be missed." in rates_summary(chosen)
+    assert "1000 ms of CPU (see `bcrypt_cost`). An outage of logins under 3.2 s can be missed." in rates_summary(chosen)
 
 
 def test_the_slowest_pace_can_still_time_the_mail() -> None:

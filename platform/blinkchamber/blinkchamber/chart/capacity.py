@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from blinkchamber.chart.machine_resources import MachineResources
-from blinkchamber.components.identity import runs_real_zitadel
+from blinkchamber.components.identity import has_login_v2, runs_real_zitadel
 
 
 class Size(NamedTuple):
@@ -100,7 +100,8 @@ def why_machine_is_too_small(machine: MachineResources, values: dict[str, Any]) 
 
 def describe_fit(target: str, machine: MachineResources, values: dict[str, Any]) -> str:
     fitting_parts = values_for_fitting_parts(target, machine, runs_real_zitadel(values))
-    missing = [part for part in OPTIONAL_PARTS if not fitting_parts[part]["enabled"] and not values[part]["enabled"]]
+    possible = [part for part in OPTIONAL_PARTS if not (part == "storage" and has_login_v2(values))]
+    missing = [part for part in possible if not fitting_parts[part]["enabled"] and not values[part]["enabled"]]
     resources = (
         f"{machine.cores:g} {'core' if machine.cores == 1 else 'cores'} and {machine.memory_gib:.0f} GiB of memory"
     )
