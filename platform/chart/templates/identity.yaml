@@ -1,3 +1,6 @@
+{{- if and (.Values.upstream).enabled .Values.zitadel.enabled }}
+{{- fail "upstream.enabled needs further releases: use deploy-umbrella.sh install --upstream" }}
+{{- end }}
 {{- if .Values.zitadel.enabled }}
 {{- $identity := dict "root" $ "component" "identity" "name" "zitadel" "account" "zitadel" "image" "identity" "moves" true "stopDelay" 3 "replicas" .Values.zitadel.replicaCount -}}
 {{- $edge := include "blinkchamber.host" (dict "root" $ "component" "edge" "service" "edge") -}}

@@ -59,7 +59,6 @@ def zitadel(certificate: Path) -> Administration:
 @pytest.fixture
 def run(vault: ScratchVault, fake: Fake, zitadel: Administration, monkeypatch: pytest.MonkeyPatch) -> Iterator[Run]:
     """Yield a function that sets ZITADEL up. Vault starts with the stand-in's values, as after an installation."""
-    monkeypatch.setattr(zitadel_setup, "BCRYPT_COST", 4)
     monkeypatch.setattr(zitadel_setup, "STORED_SECRETS_GRACE_S", 0)
     monkeypatch.setattr(zitadel_api, "RETRY_EVERY_S", 0.01)
     monkeypatch.setattr(zitadel_setup, "RETRY_EVERY_S", 0.01)

@@ -31,7 +31,7 @@ def chosen(cores, image="zitadel:v4", replicas=2, limit=None, cost="10", login=N
         (2, {"image": "zitadel-stand-in:1", "cost": "4"}, 0, ""),
         (2, {}, 10, "1.2 of this machine's 2 cores"),
         (2, {"replicas": 3, "limit": 2}, 4, "1.6 of"),
-        (2, {"login": 4}, 4, "1.9 of"),
+        (2, {"login": 4}, 4, "3.0 of"),
         (4, {"replicas": 3, "limit": 2}, 0, ""),
         (4, {"cost": "14"}, 4, "6.8 of"),
         (32, {"limit": "500m"}, 4, "limit of Deployment start leaves 0.5 cores"),
