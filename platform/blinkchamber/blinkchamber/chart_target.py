@@ -33,7 +33,7 @@ class ChartTarget(Target):
         facts: dict[str, Any] = {"versions": self.versions(COMPONENT_CLASSES), "words": promised.WORDS}
         facts["stand_ins"] = stand_ins.in_use(self) | promised.SCRIPTS
         if identity.runs_real_zitadel(self.settings):  # only then is the use of the cache recorded
-            unrecorded = FORM_LOGINS if identity.has_login_v2(self.settings) else ""  # all logins then use its forms
+            unrecorded = "" if identity.needs_forms_watch(self.settings) else FORM_LOGINS
             facts["records"] = [name for name in OPTIONAL_RECORDINGS if name != unrecorded]
         return facts
 

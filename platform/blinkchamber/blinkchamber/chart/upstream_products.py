@@ -41,24 +41,23 @@ def values_of(product: Values, ours: Values) -> Values:
     """`ours` are all values of our own chart."""
     values = dict(yaml_files.read_yaml(UPSTREAM / product["values"]))
     derive = {"vault": _for_vault, "zitadel": _for_zitadel}.get(product["name"])
-    return merge_as_helm(values, derive(ours)) if derive else values
+    return merge_as_helm(values, derive(ours, values)) if derive else values
 
 
-def _for_vault(ours: Values) -> Values:
+def _for_vault(ours: Values, from_file: Values) -> Values:
     server = {**_placement(ours, "vault"), "resources": ours["resources"]["hashicorp"]}
     injector = _placement(ours, "vault-agent-injector")
     if login_v2_folder(ours):
         vault = ours["images"]["vault"]
-        (renewal,) = yaml_files.read_yaml(UPSTREAM / "vault.yaml")["server"]["extraContainers"]
+        (renewal,) = from_file["server"]["extraContainers"]
         server |= {"image": vault, "extraContainers": [renewal | {"image": f"{vault['repository']}:{vault['tag']}"}]}
         injector |= {"image": ours["images"]["injector"], "agentImage": vault}
     return {"server": server, "injector": injector}
 
 
-def _for_zitadel(ours: Values) -> Values:
+def _for_zitadel(ours: Values, from_file: Values) -> Values:
     zitadel = ours["zitadel"]
-    variables = yaml_files.read_yaml(UPSTREAM / "zitadel.yaml")["env"]
-    variables = variables + [
+    variables = from_file["env"] + [
         {"name": name, "value": text}
         for name, text in zitadel["env"].items()
         if name.startswith(_ZITADELS_OWN_VARIABLES)

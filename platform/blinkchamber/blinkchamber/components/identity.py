@@ -38,6 +38,11 @@ def has_login_v2(values: dict[str, Any]) -> bool:
     return is_upstream(values) or bool(login_v2_folder(values))
 
 
+def needs_forms_watch(values: dict[str, Any]) -> bool:
+    """With Login v2, every login goes through forms anyway."""
+    return runs_real_zitadel(values) and not has_login_v2(values)
+
+
 def login_v2_folder(values: dict[str, Any]) -> str:
     return str(values.get("zitadel", {}).get("login", ""))
 

@@ -107,8 +107,7 @@ class PlatformExtras(Extras):
     def watching(self, component: str, folder: Path) -> Iterator[None]:
         from blinkchamber.rounds import cache_watch, forms_watch
 
-        values = self.target.settings
-        has_forms = identity.runs_real_zitadel(values) and not identity.has_login_v2(values)  # or all logins use them
+        has_forms = identity.needs_forms_watch(self.target.settings)
         forms = (
             forms_watch.recording_form_logins(routes.login_route(self.target), folder) if has_forms else nullcontext()
         )
