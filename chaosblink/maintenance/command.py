@@ -98,7 +98,8 @@ class MaintenanceCommand(MaintenanceBesideRun):
         return self._started.is_set() and not self._done.is_set()
 
     def _carry_out(self) -> Ending:
-        return _run_and_transcribe(self._words, self._folder, on_start=self._started.set)
+        self._started.set()  # first, because Ctrl-C can reach the command before `Popen` has returned
+        return _run_and_transcribe(self._words, self._folder)
 
 
 class _Tap(NamedTuple):
@@ -106,7 +107,7 @@ class _Tap(NamedTuple):
     copy: int
 
 
-def _run_and_transcribe(words: Sequence[str], folder: Path, on_start: Callable[[], None]) -> Ending:
+def _run_and_transcribe(words: Sequence[str], folder: Path) -> Ending:
     variables = dict(environment.CALLERS_ENVIRONMENT)
     if HOLDER_VARIABLE in os.environ:  # lets the command use ours, such as `switchover`, although the run has the lock
         variables[HOLDER_VARIABLE] = os.environ[HOLDER_VARIABLE]
@@ -115,7 +116,6 @@ def _run_and_transcribe(words: Sequence[str], folder: Path, on_start: Callable[[
             process, taps = _start(words, variables, terminal_closer, copy_closer)
         except OSError as error:
             return Ending(f"could not be started: {error.strerror}", time.monotonic_ns())
-        on_start()
         ended_ns = 0  # stays 0 if sending fails
         try:
             with suppress(OSError):  # our disk may be full

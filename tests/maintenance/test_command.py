@@ -63,7 +63,7 @@ def test_the_command_outlasts_a_run_that_is_killed_or_fails(tmp_path, killed):
 
 
 def test_ctrl_c_ends_the_command_but_not_the_run(tmp_path):
-    run = started(tmp_path, "trap 'echo rolled back; exit 9' INT; " + WAITS)
+    run = started(tmp_path, "trap 'sleep 1; echo rolled back; exit 9' INT; " + WAITS)
     until((tmp_path / "starts").exists, 60, "the command runs")
     os.killpg(run.pid, signal.SIGINT)
     assert (run.communicate(timeout=60)[0], run.returncode) == (b"rolled back\n", 0)
