@@ -269,6 +269,12 @@ def test_a_run_of_blinkchamber_names_its_identity_server(tmp_path, stand_ins, ve
     assert said == f"Identity server: {named}. Helm chart and failover scripts: those of BlinkChaos, not yours."
 
 
+def test_products_that_were_left_out_are_named(tmp_path):
+    facts = {"stand_ins": {"KMS": "a key"}, "products_left_out": "traefik, mailu"}
+    (tmp_path / "run.json").write_text(json.dumps(facts))
+    assert conditions.platform_phrases(read_run(tmp_path))["tested"].endswith("not yours. Left out: traefik, mailu.")
+
+
 def test_the_identity_server_is_named_once_among_what_was_tested(run, capsys):
     said = "Identity server: a stand-in, not ZITADEL"
     page = (run / "index.html").read_text().partition("<main>")[0]

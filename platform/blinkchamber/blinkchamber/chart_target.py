@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from blinkchamber import promised
-from blinkchamber.chart import capacity, stand_ins
+from blinkchamber.chart import capacity, stand_ins, upstream_products
 from blinkchamber.chart.description import client_services
-from blinkchamber.components import COMPONENT_CLASSES, identity
+from blinkchamber.components import COMPONENT_CLASSES, identity, vault
 from chaosblink.instances import Services
 from chaosblink.platforms import Target
 
@@ -32,6 +32,8 @@ class ChartTarget(Target):
 
         facts: dict[str, Any] = {"versions": self.versions(COMPONENT_CLASSES), "words": promised.WORDS}
         facts["stand_ins"] = stand_ins.in_use(self) | promised.SCRIPTS
+        if vault.is_upstream(self.settings) and (names := upstream_products.left_out(self.settings)):
+            facts[promised.LEFT_OUT] = ", ".join(names)
         if identity.runs_real_zitadel(self.settings):  # only then is the use of the cache recorded
             unrecorded = "" if identity.needs_forms_watch(self.settings) else FORM_LOGINS
             facts["records"] = [name for name in OPTIONAL_RECORDINGS if name != unrecorded]

@@ -20,6 +20,7 @@ WORDS = {
     "load": "users logged in and wrote data",
     "stand_ins": {"ZITADEL": "", FAILOVER_SCRIPTS: ""},  # the sentence on what was tested names both
 }
+LEFT_OUT = "products_left_out"
 _OUR_CHART = "Helm chart and failover scripts: those of BlinkChaos, not yours."
 
 
@@ -29,7 +30,10 @@ def completed(facts: dict[str, Any]) -> dict[str, Any]:
     words, stand_ins = facts.get("words"), facts.get("stand_ins")
     if not (isinstance(words, dict) and isinstance(stand_ins, dict) and FAILOVER_SCRIPTS in stand_ins):
         return facts
-    return facts | {"words": words | WORDS | {"tested": f"Identity server: {_identity(facts)}. {_OUR_CHART}"}}
+    tested = f"Identity server: {_identity(facts)}. {_OUR_CHART}"
+    if names := facts.get(LEFT_OUT):
+        tested += f" Left out: {names}."
+    return facts | {"words": words | WORDS | {"tested": tested}}
 
 
 def on_stand_in(facts: dict[str, Any]) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from blinkchamber.chart.upstream_products import left_out
 from blinkchamber.components.identity import is_stand_in, login_v2_folder
 from blinkchamber.components.vault import is_hashicorp, is_upstream
 from chaosblink.platforms import Target
@@ -32,7 +31,6 @@ def in_use(target: Target) -> dict[str, str]:
         stand_ins["KMS"] = "a key in a file of mode 0600, which unseals the real HashiCorp Vault"
     if is_upstream(target.settings):
         stand_ins["KMS"] = "Vault's unseal keys in a Secret, which a hook in its pods reads"
-        stand_ins |= dict.fromkeys(left_out(target.settings), "left out")
         if login_v2_folder(target.settings):
             stand_ins["The makers' images"] = "their programs on Debian, and a script in place of wait4x"
     return stand_ins
