@@ -26,6 +26,8 @@ BEHIND_NS = 250_000_000
 """An arrival that is later than this is not sent, because catching up would be a burst above the stated rate."""
 LONGEST_GAP_S = 5.0
 """The most seconds between two people; a run takes a longer silence for a generator that has stopped."""
+ASSUMED_REQUESTS = 12
+"""Of a visit, until a login has succeeded. One person a second could overload the servers that a low rate is for."""
 
 
 class Arrivals(User):
@@ -68,7 +70,8 @@ class Arrivals(User):
                 due += round(self._gap_s() * 1e9)
 
     def _gap_s(self) -> float:
-        return min(self._requests / self._rate or 1.0, LONGEST_GAP_S) * int(self._sources)
+        requests = self._requests or max(ASSUMED_REQUESTS, self._rate)
+        return float(min(requests / self._rate, LONGEST_GAP_S) * self._sources)
 
     def _new_person(self) -> IdentityUser:
         self.person.host = self.host
