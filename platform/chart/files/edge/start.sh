@@ -94,7 +94,8 @@ backend login
   option httpchk GET /ui/v2/login/healthy
   http-check expect status 200
 CFG
-  servers "$ZITADEL_LOGIN" 3000 "$CHECK"
+  # In a cluster, the only entry is a Service. A check would cost CPU, and take all pods out if it met a dead one.
+  servers "$ZITADEL_LOGIN" 3000 "$([ "$ZITADEL_LOGIN" = "${ZITADEL_LOGIN% *}" ] || echo "$CHECK")"
 }
 
 # Only the active node answers 200; a standby answers 429, a sealed node 503. No shutdown-sessions: an edge that starts
