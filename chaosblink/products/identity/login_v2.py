@@ -94,6 +94,9 @@ class Visit:
         """Submit name and password, and return the URL that leads back to the application."""
         first = yield from self._load(self._start, {})
         form = _pick(first.form(), "organization", "defaultOrganization", "requestId", "suffix")
+        # A first visitor needs the scripts, so every login shows that one of them is still served.
+        if known := [script for script in _SCRIPT.findall(first.flight) if script in _actions_by_script]:
+            yield from self._read_script(known[-1])
         if not self._person.login_client_token:
             self._logout = yield from self._find_logout(first)
         name = {"loginName": _escaped(self._person.login_name)}
@@ -141,15 +144,18 @@ class Visit:
         page = yield from self._load(f"{target}&_rsc={digest}", {"rsc": "1", _STATE_HEADER: tree, "next-url": name})
         return _Page(target, current.origin, page.flight)
 
+    def _read_script(self, script: str) -> Generator[Request, Response, str]:
+        answer = yield from self._send("script", f"{self._base}/_next/{script}", {})
+        if "javascript" not in answer.headers.get("content-type", ""):
+            raise LoginFailed("script:no-script")
+        return answer.body.decode(errors="replace")
+
     def _find_action(self, page: _Page, name: str) -> Generator[Request, Response, str]:
         # Those that we have read come first, and then the page's own, which it names last.
         scripts = dict.fromkeys(reversed(_SCRIPT.findall(page.flight)))
         for script in sorted(scripts, key=lambda each: each not in _actions_by_script):
             if script not in _actions_by_script:
-                answer = yield from self._send("script", f"{self._base}/_next/{script}", {})
-                if "javascript" not in answer.headers.get("content-type", ""):
-                    raise LoginFailed("script:no-script")
-                found = _ACTION.findall(answer.body.decode(errors="replace"))
+                found = _ACTION.findall((yield from self._read_script(script)))
                 _actions_by_script[script] = {action: action_id for action_id, action in found}
             if action_id := _actions_by_script[script].get(name):
                 return action_id

@@ -22,7 +22,8 @@ from tests.support.servers.provider import serving
 ACCOUNT = {"username": "ann", "password": PASSWORD, "client_id": "blinkchamber-login", "redirect_uri": HOME}
 FORMS, TOKEN = {"login": "forms"}, {"login_client_token": "pat", "login_client_id": "8"}
 WORKS = [], {"through": login_v2.VIA_FORMS}
-ONE_LOGIN = ["GET authorize", "GET login", "GET loginname", "POST loginname", "GET password", "POST password"]
+FIRST_PAGE = ["GET authorize", "GET login", "GET loginname", "GET loginname-1.js"]
+ONE_LOGIN = [*FIRST_PAGE, "POST loginname", "GET password", "POST password"]
 WITHOUT_DATABASE = row(3, {"required": {"loginName": "Required"}}) + '4:E{"digest":"1"}\n'
 
 
@@ -78,12 +79,18 @@ def test_only_the_pages_go_to_login_service_which_needs_no_token(fake, check):
     assert hosts == [(True, "id.shop.test")] * (len(fake.seen) - len(("discovery", "authorize", "token", "userinfo")))
 
 
-def test_the_scripts_are_read_once_for_each_version(fake, check):
-    for fake.version, scripts in ("1", 3), ("1", 0), ("2", 3), ("1", 0):
+def test_only_one_script_is_read_again_unless_the_version_is_new(fake, check):
+    for fake.version, scripts in ("1", 3), ("1", 1), ("2", 3), ("1", 1):
         fake.seen.clear()
         assert check(**FORMS) == WORKS
         assert sum(step.endswith(".js") for step in fake.seen) == scripts
     assert fake.seen[1:] == [*ONE_LOGIN, "POST token", "GET userinfo", "POST logout"]
+
+
+def test_a_login_fails_if_the_scripts_have_gone_since_they_were_read(fake, check):
+    assert check(**FORMS) == WORKS
+    fake.answers["GET loginname-1.js"] = 404, ""
+    assert "script:404" in check(**FORMS)[0][0]
 
 
 def test_a_version_with_other_actions_is_named_in_one_line(fake, check):

@@ -88,7 +88,7 @@ def test_our_client_makes_the_same_requests_as_chromium(zitadel, check):
     ours = zitadel.proxy.seen.copy()
     zitadel.proxy.seen.clear()
     asyncio.run(log_in_with_chromium(zitadel))
-    assert [method for method, *_ in ours] == ["GET", "GET", "POST", "GET", "POST"]
+    assert [method for method, *_ in ours] == ["GET", "GET", "GET", "POST", "GET", "POST"]  # the third is a script
     assert comparable(ours) == comparable(zitadel.proxy.seen)
 
 
