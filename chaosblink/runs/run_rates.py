@@ -39,6 +39,8 @@ LOAD_BY_SPARE_CORES = {16: 176.0, 8: 88.0, 2: 44.0, 0.3: rates.USUAL_LOAD}
 LOW_LOAD, LOWEST_LOAD = 10.0, 4.0
 """Locust's requests a second without spare cores; and below `_CORES_FOR_THE_LOW_LOAD`, or with a very costly hash."""
 _CORES_FOR_THE_LOW_LOAD = 0.5
+_HEAVY_CORES = 1.2
+"""Only a platform that needs more can be too heavy for the low load, as ZITADEL is on kind, or with Login v2."""
 _CORES_FOR_A_BOOT = 4
 """On kind, a killed node boots again with all its pods. With fewer cores, that boot and the usual load do not fit."""
 _COSTLIEST_HASH_MS = 300.0
@@ -98,9 +100,8 @@ def choose_rates(target: Target, loses_a_node: bool = False) -> Rates:
         # ours, so we never count on more than one round needs.
         our_pods_limit = allowed_cores() / machine_slowness
         spare_cores = min(spare_cores - KUBERNETES_CORES, our_pods_limit, rate_choice.ROUND_CORES)
-    # Only a platform that needs more than a whole core, as one with Login v2 does, can be too heavy for the low load.
     needed = platform_cores + (KUBERNETES_CORES if names.in_pod() else 0)
-    is_too_heavy = platform_cores > rate_choice.ROUND_CORES and cores < needed
+    is_too_heavy = needed > _HEAVY_CORES and cores < needed
     if is_too_heavy and (login := costs.get(rates.LOGIN_PATH)):
         login_ms = 1000 * platform_cores / LOGINS_PER_SECOND + hash_ms
         costs[rates.LOGIN_PATH] = PathCost(login.usual_ms, login_ms * machine_slowness)

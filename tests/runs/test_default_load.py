@@ -63,6 +63,8 @@ def machine(monkeypatch):
         (2, 1, True, 1.5, 4, 4),
         (2, 1, True, STAND_IN, 2, 22),
         (2, 2, True, STAND_IN, 4, 10),
+        (2, 1, True, ZITADEL, 4, 22),
+        (2, 2, True, ZITADEL, 4, 4),
         (32, 1, True, STAND_IN, 2, 22),
         (2, 1, True, NO_ARRIVALS, 2, 0),
         (2, 2, True, NO_ARRIVALS, 4, 0),
