@@ -5,6 +5,7 @@ zitadel:
   enabled: true # false where a real ZITADEL is installed beside this chart (platform/upstream)
   program: "" # `release`, or the path of ZITADEL's program, to run it in place of the stand-in (docs/guides/zitadel.md)
   login: "" # the standalone folder of ZITADEL's Login v2, to run it too; on a cluster, it needs upstream.enabled
+  apiLogins: false # true: a run logs in through the session API although Login v2 is there, which takes far less CPU
   generatedIds: true # as in ZITADEL, clients have random ids, which are kept in Vault; decided at the first installation
   replicaCount: 2
   podDisruptionBudget: {minAvailable: 1}

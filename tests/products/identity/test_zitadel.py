@@ -90,6 +90,12 @@ def test_zitadel_itself_never_has_the_fixed_ids(target: SimpleNamespace) -> None
     assert credentials.route_with_client_ids(target).client_id == "1"
 
 
+@pytest.mark.parametrize("api_logins", [False, True])
+def test_logins_use_the_forms_of_login_v2_unless_the_api_is_chosen(target: SimpleNamespace, api_logins: bool) -> None:
+    target.settings["zitadel"] |= {"login": "folder", "apiLogins": api_logins}
+    assert (credentials.route_with_client_ids(target).way == "forms") != api_logins
+
+
 def test_a_vault_from_an_earlier_release_leaves_the_fixed_ids(fake: Fake, target: SimpleNamespace) -> None:
     fake.status_of["read"] = 403
     route = credentials.route_with_client_ids(target)

@@ -12,7 +12,7 @@ from pathlib import Path
 import httpx
 
 from blinkchamber.chart.description import edge_addresses_and_port
-from blinkchamber.components.identity import has_login_v2, runs_real_zitadel
+from blinkchamber.components.identity import logs_in_through_forms, runs_real_zitadel
 from blinkchamber.components.vault import HOST
 from chaosblink.components import https
 from chaosblink.platforms import Target, in_cluster
@@ -37,7 +37,7 @@ def route_with_client_ids(target: Target) -> LoginRoute:
     is_real_zitadel = runs_real_zitadel(target.settings)  # its users log in through HTML forms
     addresses, port = edge_addresses_and_port(target, "identity")
     route = LoginRoute(addresses, port, str(target.ca_file), password_file, token_file, forms=is_real_zitadel)
-    if has_login_v2(target.settings):
+    if logs_in_through_forms(target.settings):
         route = replace(route, way="forms")
     if not _vault_has_ids(target):
         return route

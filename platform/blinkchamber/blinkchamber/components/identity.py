@@ -38,8 +38,12 @@ def has_login_v2(values: dict[str, Any]) -> bool:
     return is_upstream(values) or bool(login_v2_folder(values))
 
 
+def logs_in_through_forms(values: dict[str, Any]) -> bool:
+    return has_login_v2(values) and not values["zitadel"].get("apiLogins")
+
+
 def needs_forms_watch(values: dict[str, Any]) -> bool:
-    """With Login v2, every login goes through forms anyway."""
+    """With Login v2, every login goes through forms, unless the user wants none."""
     return runs_real_zitadel(values) and not has_login_v2(values)
 
 

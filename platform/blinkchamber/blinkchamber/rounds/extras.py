@@ -73,7 +73,7 @@ class PlatformExtras(Extras):
         from chaosblink.runs.run_rates import LOGINS_PER_SECOND
 
         values = self.target.settings
-        if identity.has_login_v2(values):
+        if identity.logs_in_through_forms(values):
             return identity.CORES_WITH_ZITADEL + LOGINS_PER_SECOND * identity.LOGIN_V2_S
         return identity.CORES_WITH_ZITADEL if identity.runs_real_zitadel(values) else identity.CORES_WITH_STAND_IN
 
