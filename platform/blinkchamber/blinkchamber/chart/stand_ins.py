@@ -32,5 +32,5 @@ def in_use(target: Target) -> dict[str, str]:
     if is_upstream(target.settings):
         stand_ins["KMS"] = "Vault's unseal keys in a Secret, which a hook in its pods reads"
         if login_v2_folder(target.settings):
-            stand_ins["The makers' images"] = "their programs on Debian, and a script in place of wait4x"
+            stand_ins["the makers' images"] = "their programs on Debian, and a script in place of wait4x"
     return stand_ins
