@@ -20,8 +20,8 @@ PATH = "redis-1/fresh"
 OLD, NEW = "redis-1-a", "redis-1-b"
 
 
-def broken(checker, figure, bound, **arguments):
-    row = {"experiment": "e", "promise": checker, "verdict": "fail", "why": "", "bound": bound}
+def broken(checker, figure, bound, facts=(), **arguments):
+    row = {"experiment": "e", "promise": checker, "verdict": "fail", "why": "", "bound": bound, "facts": [*facts]}
     promise = SimpleNamespace(id=checker, checker=checker, arguments=arguments, bound_key="redis.back_within")
     return [a_verdict(row | {"measured": {"rounds": [figure], "max": figure}}, promise)]
 
@@ -69,15 +69,19 @@ def test_a_forced_failover_is_named_with_its_cure_only_if_the_old_master_went_on
 
 @pytest.mark.parametrize(
     ("fault", "new_leader_writes", "is_named"),
-    [("isolate", "ok", True), ("isolate", "fail", False), ("kill", "ok", False)],
+    [("isolate", "ok", True), ("isolate", "fail", False), ("isolate", "unnamed", True), ("kill", "ok", False)],
 )
 def test_a_client_that_waits_for_a_partition_beside_a_working_leader_gets_the_cure(fault, new_leader_writes, is_named):
     events = [*says(OLD, "master", -1, 30, 59), *says(NEW, "replica", -1), *says(NEW, "master", 6, 30, 70)]
-    direct = around([("fail", 6), (new_leader_writes, 54), ("ok", 10)], "redis-1/persistent", 100)
-    writes = [replace(op, server=OLD if op.end < T0 + SECOND else NEW) for op in direct]
+    outcome = new_leader_writes.replace("unnamed", "ok")
+    writes = around([("fail", 6), (outcome, 54), ("ok", 10)], "redis-1/persistent", 100)
+    writes = [replace(op, server=OLD if op.end < T0 + SECOND else NEW) for op in writes]
     writes += around([("fail", 61), ("ok", 9)], PATH, 100)
+    if new_leader_writes == "unnamed":
+        writes = [replace(op, server="") for op in writes]
     recorded = a_round(writes, events, component="redis", set=1, victims=[OLD], held_until=T0 + 60 * SECOND)
     recorded.fault_events("bitten")[0].data.update(fault=fault, victims=[OLD], **traits.timeline_data(fault))
-    [found] = diagnose({}, broken("outage", 61_000, 30_000, paths=[PATH]), [round_figures(recorded)])
+    down = {"what": "down_at_undo", "round": recorded.number, "clients": [PATH]}
+    [found] = diagnose({}, broken("outage", 61_000, 30_000, [down], paths=[PATH]), [round_figures(recorded)])
     assert (f"{NEW} took over, but clients stayed down while {OLD} was cut off" in str(found.causes)) == is_named
     assert ("`redis-cut-off`" in str(found.fixes)) == is_named

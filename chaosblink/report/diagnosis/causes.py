@@ -21,7 +21,6 @@ from chaosblink.judgement.checkers.facts import What, format_duration, join_name
 from chaosblink.judgement.checkers.leaders import leadership_of
 from chaosblink.judgement.checkers.readiness import stores_that_lost_most_data
 from chaosblink.judgement.checkers.two_leader_period import TwoLeaderPeriod
-from chaosblink.judgement.checkers.unaided import fate_if_down_at_undo
 from chaosblink.judgement.impact.downtime import (
     Downtime,
     RoundDowntime,
@@ -177,8 +176,10 @@ def _stayed_with_old_leader(case: Case) -> tuple[str, ...]:
         op.end < in_good_time for term in leadership.terms if term.server == failover.leader for op in term.writes
     )
     has_led = failover.leader_ms is not None and recorded.fault_at + failover.leader_ms * 1e6 < in_good_time
-    could_serve = took_writes or (has_led and not leadership.terms[0].writes)  # or no write names its server
-    if not could_serve or not any(fate_if_down_at_undo(recorded, client) for client in recorded.clients.values()):
+    writes_name_their_server = any(term.writes for term in leadership.terms[:1])
+    could_serve = took_writes or (has_led and not writes_name_their_server)
+    down_at_undo = (fact for each in case.verdicts for fact in each.facts_about(What.DOWN_AT_UNDO, What.NO_FAILOVER))
+    if not could_serve or not any(fact.round == recorded.number for fact in down_at_undo):
         return ()
     return failover.leader, *component_class(failover.component).advice().if_cut_off
 
@@ -210,6 +211,14 @@ CAUSES = (
         why="The old leader went on leading: {it.old} and {it.new} both led for {it.duration}.",
         fix="Make sure that the old leader refuses writes before a new one takes over.",
     ),
+    Row(
+        SERVICE,
+        _stayed_with_old_leader,
+        why="{it[0]} took over, but clients stayed down while {victims} was cut off. The likely cause is that {it[1]}",
+        fix="{it[2]}",
+        look="Check that the clients' address leads only to the new leader.",
+        is_last=True,  # what the old leader's side says, such as that it has no quorum, is no cause
+    ),
     Row(DATA | SERVICE | LEADER | REDUNDANCY, lambda case: case.advice, why="{it.cause}", fix="{it.fix}"),
     Row(
         DATA,
@@ -227,12 +236,6 @@ CAUSES = (
         lambda case: join_names(case.figures.evidence.dead),
         why="{it} stopped running, although the fault hit another server.",
         look="Read the last log lines of {it}. A process must survive a lost connection, or be restarted.",
-    ),
-    Row(
-        SERVICE,
-        _stayed_with_old_leader,
-        why="{it[0]} took over, but clients stayed down while {victims} was cut off. The likely cause is that {it[1]}",
-        fix="{it[2]}",
     ),
     Row(
         SERVICE,
