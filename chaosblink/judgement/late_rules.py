@@ -21,7 +21,7 @@ class Timing:
     only_late: bool = False
     """Unlimited time would have kept the promise."""
     stayed_down: bool = False
-    """Service never returned, although the machine was as quick as before the fault. A retry storm looks like that."""
+    """Service never returned by itself, although the machine was as quick as before the fault, as in a retry storm."""
 
 
 class LateRule(Enum):
@@ -29,7 +29,7 @@ class LateRule(Enum):
     MACHINE_PLAYED_NO_PART = auto()  # there is no allowance, so the verdict stands
     WITHIN_ALLOWANCE = auto()  # the slow machine explains the delay
     EVIDENCE_MISSING = auto()  # the recording allowed no verdict in the first place
-    STAYED_DOWN = auto()  # slowness cannot explain that service never returned
+    STAYED_DOWN = auto()  # slowness cannot explain that service never returned by itself
     ALLOWANCE_UNPROVEN = auto()  # the recording does not show whether the time was within the allowance
     MACHINE_TOO_SMALL = auto()  # the allowance is exceeded, but the machine was slow and had no idle CPU
     CORES_WERE_FULL = auto()  # the allowance is exceeded, but the cores were fully used even before the fault

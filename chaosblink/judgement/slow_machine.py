@@ -31,7 +31,7 @@ _MAX_EXCUSED_NS = 10_000_000_000
 """Where no operation may fail, a client's timeouts are excused if together they last at most this long."""
 _REASONS = {
     LateRule.WITHIN_ALLOWANCE: "{machine}",
-    LateRule.STAYED_DOWN: "service did not return, although the machine was as quick as before the fault",
+    LateRule.STAYED_DOWN: "service did not return by itself, although the machine was as quick as before the fault",
     LateRule.ALLOWANCE_UNPROVEN: "{machine}, and {with_allowance}",
     LateRule.MACHINE_TOO_SMALL: slowness.MACHINE_TOO_SMALL_TEXT,
     LateRule.CORES_WERE_FULL: "{machine}",
@@ -52,7 +52,7 @@ def judge(recorded: Round, promise: Promise, finding: Finding, recheck: Recheck)
         no_idle_cpu=slowness.had_no_idle_cpu(recorded, critical_spans),
         full_before=slowness.cores_full_before_fault(recorded),
         only_late=time_could_help and kept_with_unlimited_time(recorded, promise, recheck),
-        stayed_down=_service_never_returned(recorded, kind, finding) and _ended_as_quick_as_before(recorded),
+        stayed_down=_stayed_down(recorded, kind, finding),
     )
     rule, verdict = late_rules.decide(timing)
     if rule not in _REASONS:
@@ -83,6 +83,12 @@ def _describe_machine(recorded: Round, *, plain: bool) -> str:
     return " and ".join(clauses)
 
 
+def _stayed_down(recorded: Round, kind: Kind, finding: Finding) -> bool:
+    if recorded.hold_ended_at and any(fact.needed_undo for fact in finding.facts):
+        return _as_quick_as_before(recorded, until=recorded.hold_ended_at)
+    return _service_never_returned(recorded, kind, finding) and _as_quick_as_before(recorded, recorded.events[-1].at)
+
+
 def _service_never_returned(recorded: Round, kind: Kind, finding: Finding) -> bool:
     has_a_time = finding.measured is not None and kind not in (Kind.FAILURES, Kind.LATENCY, Kind.SERVICE)
     if has_a_time or recorded.settings.get("normal_again", True):
@@ -91,10 +97,9 @@ def _service_never_returned(recorded: Round, kind: Kind, finding: Finding) -> bo
     return any(2 * sum(op.outcome != "ok" for op in window) > len(window) for window in windows)
 
 
-def _ended_as_quick_as_before(recorded: Round) -> bool:
+def _as_quick_as_before(recorded: Round, until: int) -> bool:
     speed = slowness.Slowness(recorded.events)
-    round_end = recorded.events[-1].at
-    at_the_end = speed.between(max(recorded.fault_at, round_end - _END_OF_ROUND_NS), round_end)
+    at_the_end = speed.between(max(recorded.fault_at, until - _END_OF_ROUND_NS), until)
     return 0 < at_the_end <= _MAX_SLOWDOWN_AT_END * speed.between(0, recorded.fault_at)
 
 

@@ -352,3 +352,13 @@ def test_a_retry_storm_is_broken_although_it_leaves_no_idle_cpu(about, work, ver
     made = recorded(machine((0, 40), work, usual=2.6, idle=0), ("unknown", 40), normal_again=False)
     made.operations = [op if op.outcome == "ok" else replace(op, end=op.start + 2 * SECOND) for op in made.operations]
     assert judged(about, made).verdict == verdict
+
+
+@pytest.mark.parametrize("about", [BACK, promise("recovers_unaided", 0, "clients")], ids=["outage", "unaided"])
+@pytest.mark.parametrize(
+    ("work", "verdict"), [(2.8, "fail"), (4, "not timed")], ids=["as quick as before", "slower since the fault"]
+)
+def test_a_service_that_needs_our_undo_is_broken_although_no_cpu_is_idle(about, work, verdict):
+    made = recorded(machine((0, 40), work, usual=2.6, idle=0), ("unknown", 30), held_until=T0 + 29 * SECOND)
+    made.operations = [op if op.outcome == "ok" else replace(op, end=op.start + 2 * SECOND) for op in made.operations]
+    assert judged(about, made).verdict == verdict
