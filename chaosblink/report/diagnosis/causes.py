@@ -213,10 +213,15 @@ CAUSES = (
     ),
     Row(
         SERVICE,
+        lambda case: join_names(case.figures.evidence.dead),
+        why="{it} stopped running, although the fault hit another server.",
+        look="Read the last log lines of {it}. A process must survive a lost connection, or be restarted.",
+    ),
+    Row(
+        SERVICE,
         _stayed_with_old_leader,
         why="{it[0]} took over, but clients stayed down while {victims} was cut off. The likely cause is that {it[1]}",
         fix="{it[2]}",
-        look="Check that the clients' address leads only to the new leader.",
         is_last=True,  # what the old leader's side says, such as that it has no quorum, is no cause
     ),
     Row(DATA | SERVICE | LEADER | REDUNDANCY, lambda case: case.advice, why="{it.cause}", fix="{it.fix}"),
@@ -231,12 +236,6 @@ CAUSES = (
         look="Check that a write is acknowledged only after a second server has stored it.",
     ),
     Row(DATA, look="Run `chaosblink report --verbose` on this run to see the operations, and find them in the logs."),
-    Row(
-        SERVICE,
-        lambda case: join_names(case.figures.evidence.dead),
-        why="{it} stopped running, although the fault hit another server.",
-        look="Read the last log lines of {it}. A process must survive a lost connection, or be restarted.",
-    ),
     Row(
         SERVICE,
         lambda case: case.application_is_stuck,

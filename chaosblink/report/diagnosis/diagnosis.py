@@ -85,7 +85,7 @@ def diagnose(settings: Any, verdicts: Sequence[Verdict], rounds: Sequence[RoundF
             causes=[row.why for row in rows if row.why],
             logged=_logged(case),
             fixes=[row.fix for row in rows if row.fix],
-            next_step=next(row.look for row in rows if row.look),
+            next_step=next((row.look for row in rows if row.look), ""),
             alternative=_higher_limit(case),
             also=also,
             evidence=_evidence_path(case),
