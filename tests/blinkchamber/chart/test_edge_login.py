@@ -55,3 +55,4 @@ def test_zitadels_own_login_page_is_used_if_it_is_deployed(product: str, page: s
             until(lambda: asked.get("/").text == "identity", 10, "the edge serves")
             assert asked.get("/ui/v2/login/login?authRequest=1").text == page
             assert asked.get("/oauth/v2/keys").text == "identity"
+        assert ("127.77.3.2:3000 check" in next(tmp_path.rglob("backends.cfg")).read_text()) == bool(product)

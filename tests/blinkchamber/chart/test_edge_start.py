@@ -37,7 +37,7 @@ def edge_in_a_cluster(folder: Path, port: int | str, nodes: str = NODE, unanswer
         (folder / name).chmod(0o755)
     cluster = {"EDGE_RESOLVE": "true", "KUBERNETES_SERVICE_HOST": "127.0.0.1", "IDENTITY_NODES": "nodes"}
     fakes = {"PATH": f"{folder}:{os.environ['PATH']}", "UNANSWERED": str(unanswered), "NODES": nodes}
-    with running_edge(folder, IDENTITY_PORT=str(port), **cluster, **fakes):
+    with running_edge(folder, IDENTITY_PORT=str(port), ZITADEL_LOGIN="login=service", **cluster, **fakes):
         yield
 
 
@@ -62,6 +62,11 @@ def test_it_waits_until_the_clusters_dns_answers(unanswered: int, tmp_path: Path
         servers = started(tmp_path)
     assert f"identity-1 nodes:{port} check resolvers dns resolve-prefer ipv4 init-addr {NODE},none" in servers
     assert "init-addr libc,none" in servers
+
+
+def test_the_service_of_login_v2_is_not_checked(tmp_path: Path) -> None:
+    with edge_in_a_cluster(tmp_path, port="", nodes=""):
+        assert "server login service:3000  resolvers" in started(tmp_path)
 
 
 def test_identity_has_its_default_port(tmp_path: Path) -> None:

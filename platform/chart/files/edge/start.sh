@@ -95,7 +95,7 @@ backend login
   http-check expect status 200
 CFG
   # In a cluster, the only entry is a Service. A check would cost CPU, and take all pods out if it met a dead one.
-  servers "$ZITADEL_LOGIN" 3000 "$([ "$ZITADEL_LOGIN" = "${ZITADEL_LOGIN% *}" ] || echo "$CHECK")"
+  servers "$ZITADEL_LOGIN" 3000 "$([ -n "$RESOLVE" ] || echo "$CHECK")"
 }
 
 # Only the active node answers 200; a standby answers 429, a sealed node 503. No shutdown-sessions: an edge that starts
