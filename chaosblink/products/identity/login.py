@@ -109,19 +109,27 @@ call replaces that request."""
 
 
 class Browser:
-    """The cookies of one login. They all come from the provider, and return to it whatever their attributes say."""
+    """The cookies of one login. They all come from the provider, and return to it within their paths (RFC 6265)."""
 
     def __init__(self) -> None:
         self.cookies: dict[str, str] = {}
+        self._paths: dict[str, str] = {}
 
     def with_cookies(self, request: Request) -> Request:
-        cookies = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
+        path = urlsplit(request.target).path + "/"
+        cookies = "; ".join(
+            f"{name}={value}" for name, value in self.cookies.items() if path.startswith(self._paths[name])
+        )
         headers = {"accept-language": "en"} | ({"cookie": cookies} if cookies else {})
         return replace(request, headers=request.headers | headers)
 
     def send(self, request: Request) -> Generator[Request, Response, Response]:
         answer = yield self.with_cookies(request)
-        self.cookies.update(each.partition(";")[0].partition("=")[::2] for each in answer.cookies)
+        for cookie in answer.cookies:
+            name, _, value = cookie.partition(";")[0].partition("=")
+            stated = re.search(r";\s*path=(/[^;\s]*)", cookie, re.IGNORECASE)
+            path = stated[1] if stated else urlsplit(request.target).path.rpartition("/")[0]
+            self.cookies[name], self._paths[name] = value, path.rstrip("/") + "/"
         return answer
 
 

@@ -24,7 +24,8 @@ from tests.support.servers.provider import serving
 HOME = "https://shop.test/back"
 ACCOUNT = {"username": "ann", "password": "a&b =c", "client_id": "7", "client_secret": "s:s", "redirect_uri": HOME}
 TOKEN = {"login_client_token": "pat", "login_client_id": "8"}
-COOKIES = [("set-cookie", "agent=1; Secure"), ("set-cookie", "csrf=2; Path=/")]
+OUT_OF_SCOPE = ["beside=3", "prefix=4; Path=/v", "elsewhere=5; path=/ui/"]
+COOKIES = [("set-cookie", each) for each in ("agent=1; Secure; path=/", "csrf=2; Path=/", *OUT_OF_SCOPE)]
 
 
 def page(heading, field, error=""):
