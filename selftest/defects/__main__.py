@@ -23,20 +23,20 @@ from selftest.defects import catalog, planting
 
 @click.command()
 @click.argument("names", nargs=-1, metavar="[DEFECT]...")
-@click.option("--daily", is_flag=True, help="Plant the three defects of today's date (UTC).")
+@click.option("--sample", type=int, metavar="NUMBER", help="Plant three quick defects, which the number chooses.")
 @click.option("--list", "listing", is_flag=True, help="List the defects and run nothing.")
 @click.option("--set", "settings", multiple=True, metavar="KEY=PATH", help="A program that some defects need.")
 @one_line_errors
-def main(names: tuple[str, ...], daily: bool, listing: bool, settings: tuple[str, ...]) -> None:
+def main(names: tuple[str, ...], sample: int | None, listing: bool, settings: tuple[str, ...]) -> None:
     """Plant each DEFECT, or all of them, and require the suite to notice.
 
     Exit code 0 when all were detected, 1 when one was not, 2 when no run was possible.
     """
-    if names and daily:
-        raise PlatformError("--daily chooses the defects itself: leave out the names")
+    if names and sample is not None:
+        raise PlatformError("--sample chooses the defects itself: leave out the names")
     chosen, now = catalog.load(names), datetime.datetime.now(datetime.UTC)
-    if daily:
-        chosen = catalog.of_day(chosen, now.date())
+    if sample is not None:
+        chosen = catalog.sample(chosen, sample)
     if listing:
         click.echo("\n".join(f"{name:36}{defect.title}" for name, defect in chosen.items()))
         return

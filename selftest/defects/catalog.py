@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -45,6 +44,7 @@ class Defect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     rounds: Annotated[int, msgspec.Meta(ge=1, le=20)] = 1
     later_rounds: Annotated[int, msgspec.Meta(ge=0, le=20)] = 0
     wait_s: Annotated[int, msgspec.Meta(ge=1)] | None = None
+    last_watch: bool = False
     configuration: bool = False
     ci: Literal["", "fault", "conformance", "chart"] = ""
     load: str = ""
@@ -98,6 +98,7 @@ def _typed(content: Any) -> Any:
         "rounds": scalars.parse_whole_number,
         "later_rounds": scalars.parse_whole_number,
         "wait_s": scalars.parse_whole_duration,
+        "last_watch": scalars.parse_boolean,
         "configuration": scalars.parse_boolean,
     }
     for key in readers.keys() & content.keys() if isinstance(content, dict) else ():
@@ -133,11 +134,11 @@ def with_programs(defects: dict[str, Defect], settings: Iterable[str]) -> dict[s
     }
 
 
-def of_day(defects: dict[str, Defect], day: datetime.date) -> dict[str, Defect]:
-    """Return one defect of each `ci` group, so that every day's choice takes about equally long."""
+def sample(defects: dict[str, Defect], number: int) -> dict[str, Defect]:
+    """Return one defect of each `ci` group, so that every sample takes about equally long."""
     groups: dict[str, list[str]] = {}
     for name, defect in defects.items():
         if defect.ci:
             groups.setdefault(defect.ci, []).append(name)
-    chosen = [names[day.toordinal() % len(names)] for names in groups.values()]
+    chosen = [names[number % len(names)] for names in groups.values()]
     return {name: defects[name] for name in chosen}

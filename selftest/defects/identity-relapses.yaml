@@ -21,5 +21,6 @@ patches:
     old: "        if not usable:\n"
     new: "        if not usable:\n            self.was_cut_off = True\n"
 experiment: postgresql-switchover
+last_watch: true
 breaks: postgresql-switchover-writes-back
 finds: [{clients: login|Locust}]

@@ -21,6 +21,7 @@ from blinkchamber.local.tear_down import down
 from chaosblink.judgement import verdicts
 from chaosblink.recording.facts import Fact
 from chaosblink.recording.files import VERDICTS
+from chaosblink.runs.recovery_watch import LAST_WATCH_VARIABLE
 from chaosblink.system.environment import tool_environment
 from chaosblink.system.interrupts import interrupts_ignored
 from chaosblink.system.locations import ROOT
@@ -127,7 +128,8 @@ def _recorded(defect: Defect, seed: int, folder: Path) -> Result:
                 return "not run", "the platform did not come up"
             if defect.command and copy.run("sh", "-ec", defect.command, CHAOSBLINK_PLATFORM=name):
                 return "not run", "the defect's command failed"
-            code = copy.run("chaosblink", *check, f"--name={name}")
+            watch = {} if defect.last_watch else {LAST_WATCH_VARIABLE: "0"}
+            code = copy.run("chaosblink", *check, f"--name={name}", **watch)
         finally:
             with interrupts_ignored():
                 if platform_state_folder(name).exists():

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 import json
 import shutil
 from pathlib import Path
@@ -50,11 +49,11 @@ def test_the_manual_explains_every_key_of_a_defect() -> None:
     assert [key for key in catalog.Defect.__struct_fields__ if f"`{key}`" not in page] == []
 
 
-def test_every_day_has_three_defects_and_each_gets_its_turn() -> None:
+def test_every_sample_has_three_defects_and_each_gets_its_turn() -> None:
     defects = catalog.load()
-    days = [catalog.of_day(defects, datetime.date(2027, 1, day)) for day in range(1, 8)]
-    assert {len(day) for day in days} == {3}
-    assert {name for day in days for name in day} == {name for name, defect in defects.items() if defect.ci}
+    samples = [catalog.sample(defects, number) for number in range(7)]
+    assert {len(each) for each in samples} == {3}
+    assert {name for each in samples for name in each} == {name for name, defect in defects.items() if defect.ci}
 
 
 @pytest.mark.parametrize(
