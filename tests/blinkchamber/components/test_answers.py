@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.components import edge, postgresql, vault
+from blinkchamber.components import backup, edge, postgresql, vault
 from chaosblink import components
 from chaosblink.components.server import Answer
 from chaosblink.platforms import Instance, PlatformError
@@ -117,3 +117,9 @@ def test_a_component_without_its_own_promise_has_no_formula(target: ProcessTarge
 def test_an_unknown_component_is_an_error(target: ProcessTarget) -> None:
     with pytest.raises(PlatformError, match="no component is called 'mail'"):
         components.for_target(target, "mail")
+
+
+def test_nobody_waits_for_backups_that_are_turned_off(target, monkeypatch):
+    target.instances = lambda *_: []
+    monkeypatch.setattr(backup, "until", lambda *_: pytest.fail("it waits"))
+    assert backup.Backup(target).version() == "not deployed"

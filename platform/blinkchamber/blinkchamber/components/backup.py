@@ -34,6 +34,7 @@ class Backup(Deployed):
         return Answer("active" if reply[0]["standby"] else "")
 
     def version(self) -> str:
-        with suppress(Timeout):
-            until(lambda: any(map(self.version_of, self.instances())), PAUSED_S, "the backups' standby answers")
+        if standbys := self.instances():
+            with suppress(Timeout):
+                until(lambda: any(map(self.version_of, standbys)), PAUSED_S, "the backups' standby answers")
         return super().version()
