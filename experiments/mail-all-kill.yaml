@@ -10,7 +10,7 @@ method:
   - type: action
     name: kill Dovecot
     provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: dovecot/*, stays_down: true}}
-    pauses: {after: 0.5} # so that Postfix dies with acknowledged mail in its queue
+    pauses: {after: 2} # so that Postfix dies with mail in its queue, even at the slowest pace
   - type: action
     name: kill every Postfix
     provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: postfix/*}}

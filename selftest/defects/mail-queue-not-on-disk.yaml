@@ -7,4 +7,3 @@ patches: # like a queue in memory, it does not survive a restart
 experiment: mail-all-kill
 breaks: every-mail-arrives-once
 because: \d+ lost
-rounds: 2
