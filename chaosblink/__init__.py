@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 REINSTALL = "this installation has lost its entry points: install it again, in a checkout with `pip install -e .`"
 
 

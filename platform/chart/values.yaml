@@ -184,18 +184,18 @@ upstream: # the makers' own charts in place of our Vault, ZITADEL and mail (plat
   without: [] # any of cert-manager, traefik and mailu
 # Every image, once. `chaosblink` replaces them by the `name=repository:tag` lines of an images.env.
 images:
-  postgresql: {repository: blinkchamber.test/postgresql, tag: "0.8.0"} # also contains PgPool
-  redis: {repository: blinkchamber.test/redis, tag: "0.8.0"}
-  openbao: {repository: blinkchamber.test/openbao, tag: "0.8.0"}
-  vault: {repository: blinkchamber.test/vault, tag: "0.8.0"} # this and the next only for vault.product=vault
-  backup-vault: {repository: blinkchamber.test/backup-vault, tag: "0.8.0"}
-  edge: {repository: blinkchamber.test/edge, tag: "0.8.0"}
-  identity: {repository: blinkchamber.test/identity, tag: "0.8.0"}
-  zitadel: {repository: blinkchamber.test/zitadel, tag: "0.8.0"} # only for zitadel.program
-  login: {repository: blinkchamber.test/login, tag: "0.8.0"} # only for zitadel.login
-  eventrelay: {repository: blinkchamber.test/eventrelay, tag: "0.8.0"}
+  postgresql: {repository: blinkchamber.test/postgresql, tag: "0.9.0"} # also contains PgPool
+  redis: {repository: blinkchamber.test/redis, tag: "0.9.0"}
+  openbao: {repository: blinkchamber.test/openbao, tag: "0.9.0"}
+  vault: {repository: blinkchamber.test/vault, tag: "0.9.0"} # this and the next only for vault.product=vault
+  backup-vault: {repository: blinkchamber.test/backup-vault, tag: "0.9.0"}
+  edge: {repository: blinkchamber.test/edge, tag: "0.9.0"}
+  identity: {repository: blinkchamber.test/identity, tag: "0.9.0"}
+  zitadel: {repository: blinkchamber.test/zitadel, tag: "0.9.0"} # only for zitadel.program
+  login: {repository: blinkchamber.test/login, tag: "0.9.0"} # only for zitadel.login
+  eventrelay: {repository: blinkchamber.test/eventrelay, tag: "0.9.0"}
   injector: {repository: hashicorp/vault-k8s, tag: "1.6.2"}
-  suite: {repository: blinkchamber.test/suite, tag: "0.8.0"}
+  suite: {repository: blinkchamber.test/suite, tag: "0.9.0"}
 imagePullPolicy: IfNotPresent
 imagePullSecrets: [] # names
 

@@ -1,3 +1,3 @@
 """Copies ZITADEL's events from `eventstore.events2` to Redis lists, and delivers each once to consumers."""
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
