@@ -167,7 +167,7 @@ _FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 
 
 @click.command()
-@click.option("--base", default="daf271c8", show_default=True, help="The earlier commit, or a checkout of it.")
+@click.option("--base", default="caf49763", show_default=True, help="The earlier commit, or a checkout of it.")
 @click.option("--only", multiple=True, type=click.Choice(NAMES), help="Measure only this (repeatable).")
 @click.option("--kind", is_flag=True, help="Also measure `make kind`.")
 @click.option("--before", multiple=True, type=_FOLDER, help="Use this run instead of running the base (repeatable).")
