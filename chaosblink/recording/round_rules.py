@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from chaosblink.recording.round_facts import RoundFacts
 from chaosblink.recording.run_facts import RunFacts
 
-CURRENT_RELEASE = (0, 8)
+CURRENT_RELEASE = (0, 9)
 """The last release that changed how times are judged. A new round states it as `rules` in round.json."""
 _FIRST_WITH_HELD_REQUESTS = (0, 8)
 

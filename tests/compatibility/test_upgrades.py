@@ -31,7 +31,8 @@ def test_a_run_is_of_an_earlier_release_only_if_all_its_files_say_so(version, fa
     [
         ("0.7.0", "slow", "vault-writes-back", "pass"),
         ("0.7.0", "lost", "nothing-acknowledged-is-lost", "fail"),
-        ("0.8.0", "slow", "vault-writes-back", "fail"),
+        ("0.8.0", "slow", "vault-writes-back", "pass"),
+        ("0.9.0", "slow", "vault-writes-back", "fail"),
     ],
 )
 def test_only_the_times_of_an_earlier_release_keep_a_stored_pass(tmp_path, version, broken, promise, verdict):
