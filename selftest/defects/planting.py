@@ -149,6 +149,8 @@ def _shorten(defect: Defect, root: Path) -> None:
     if defect.wait_s:
         for file in (*root.glob("experiments/**/*.yaml"), root / "platform/description.yaml"):
             file.write_text(re.sub(r"within: \d+", f"within: {defect.wait_s}", file.read_text()))
+        with (root / "chaosblink/judgement/checkers/relapses.py").open("a") as relapses:
+            relapses.write(f"MAX_EXTRA_WATCH_S = {defect.wait_s}\n")
 
 
 def _tampered(defect: Defect, seed: int, folder: Path) -> Result:
