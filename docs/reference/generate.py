@@ -9,7 +9,6 @@ from __future__ import annotations
 import inspect
 import re
 import shlex
-import sys
 from collections import Counter
 from collections.abc import Callable, Container, Iterable, Iterator
 from functools import cache
@@ -22,7 +21,6 @@ from chaosblink.cli import TASKS, main
 from chaosblink.components.entry import CA_CERT_KEY, CONNECTION_BUDGET
 from chaosblink.conformance.charts.reading import every_rule
 from chaosblink.conformance.rule_catalog import rules_of
-from chaosblink.experiments import experiment_file
 from chaosblink.experiments.method_files import shared_methods
 from chaosblink.instances import LIBRARIES_SETTING, MANAGED_ENDPOINT, SERVICE_GUARANTEES
 from chaosblink.platforms.file import file_schema, method_settings, server_keys
@@ -232,11 +230,6 @@ def steps() -> str:
     return table(("step", "what it does"), rows)
 
 
-def experiments() -> str:
-    installed = experiment_file.read_installed(warn=sys.exit)
-    return table(("experiment", "what happens"), [(f"`{each.name}`", markdown(each.title)) for each in installed])
-
-
 # Environment variables
 
 SOURCES = (".ci", ".github", "chaosblink", "experiments", "loadtests", "nightly", "platform", "scripts", "suites")
@@ -278,7 +271,6 @@ BLOCKS: dict[str, Callable[..., str]] = {
         chart_rules,
         steps,
         methods,
-        experiments,
         variables,
         internal_variables,
     )
