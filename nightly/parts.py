@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cache
 from math import ceil
+from pathlib import Path
 
 import click
 
@@ -32,6 +33,7 @@ ROUNDS, LOAD = 20, int(USUAL_LOAD)
 """The gate's rounds of each experiment, and its requests a second."""
 NAME = "nightly"
 """The name of a night's local platforms, so that it leaves the user's own alone."""
+ALL_PARTS = Path(__file__).with_name("all-parts.yaml")
 CHAOSBLINK = (sys.executable, "-m", "chaosblink")
 _STEP_S, _KIND_STEP_S = 15 * 60, 25 * 60
 """The seconds of planned rounds that a step should have. Each step starts its own platform, which is slow on kind."""
@@ -129,7 +131,7 @@ class Experiments(Part):
     def options(self, size: Size) -> list[str]:
         """Return its options of `chaosblink run`. A gate also fixes the probers' pace, or times would not compare."""
         fixed = [f"--load={size.load}", f"--set=rates.pace={QUARTER_PACE}"] if self.is_gate else []
-        where = ["--target=kind"] if self.on_kind else ["--target=local", f"--name={NAME}"]
+        where = ["--target=kind"] if self.on_kind else ["--target=local", f"--name={NAME}", f"--values={ALL_PARTS}"]
         optional = [] if self.is_gate else ["--if-possible"]
         return ["--strict", *optional, *where, *fixed, f"--set=vault.product={self.vault}"]
 

@@ -17,6 +17,8 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
+from blinkchamber.chart import value_options
+from blinkchamber.chart.capacity import OPTIONAL_PARTS
 from chaosblink import cli
 from chaosblink.experiments import experiment, experiment_file
 from chaosblink.system.locations import ROOT
@@ -85,6 +87,15 @@ def test_the_gate_is_strict_at_a_fixed_load_and_has_conformance_once() -> None:
     runs = [step.commands[-1] for step in PARTS["gate"].steps(Size())]
     assert all({"--strict", "--load=22", "--set=rates.pace=4", "--rounds=20"} <= {*run} for run in runs)
     assert sum("--conformance" in run for run in runs) == 1
+
+
+@pytest.mark.parametrize("part", ["gate", "local"])
+def test_a_local_step_deploys_every_part_that_the_user_has_not_turned_off(tmp_path: Path, part: str) -> None:
+    (own := tmp_path / "own.yaml").write_text("mail: {enabled: false}")
+    for step in PARTS[part].steps(Size(), [f"--values={own}"]):
+        files = [Path(word.partition("=")[2]) for word in step.commands[-1] if word.startswith("--values=")]
+        chosen = value_options.from_options(files, (), ())
+        assert chosen == {name: {"enabled": name != "mail"} for name in OPTIONAL_PARTS}
 
 
 def test_the_workflow_runs_the_gate_on_zitadel_itself_and_its_page_expects_that() -> None:
