@@ -68,7 +68,7 @@ def residue(recorded: Round, bound: float) -> Finding:
     if leftovers is None:
         return unknown("round.json does not say whether the fault is completely undone")
     if len(leftovers) > bound:
-        return Finding.of("fail", len(leftovers), Fact(What.RESIDUE, ids=[*map(str, leftovers)]))
+        return Finding.of("fail", len(leftovers), Fact(What.RESIDUE, ids=[*dict.fromkeys(map(str, leftovers))]))
     endings = [*recorded.fault_events("healed"), *recorded.fault_events("residue")]
     if not endings:
         return unknown("the end of the fault was not recorded, so it may still be active")

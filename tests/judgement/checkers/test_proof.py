@@ -70,6 +70,11 @@ def test_residue_is_named() -> None:
     assert "postgresql-0 is down" in finding.why
 
 
+def test_residue_that_several_undos_found_is_named_once() -> None:
+    finding = residue.check(a_round([], [HEALED], residue=["postgresql-0 is down"] * 3), 0)
+    assert finding.why.count("postgresql-0 is down") == 1
+
+
 def test_residue_on_the_timeline_fails_whatever_round_json_says() -> None:
     left = Event(T0 + 2 * SECOND, "fault", {"event": "residue", "proof": {"residue": ["a process in state T"]}})
     assert "state T" in residue.check(a_round([], [HEALED, left], residue=[]), 0).why
