@@ -37,6 +37,8 @@ _PRODUCT = ["--set=vault.product=vault"] if os.environ.get("CI") else []
 SMALL = "monitoring.enabled=false,backup.enabled=false,mail.enabled=false,storage.enabled=false"
 NO_REPEATS = Patch("chaosblink/judgement/verdicts.py", "TIMING_REPEATS = 2", "TIMING_REPEATS = 0")
 """A broken platform may not survive its first round, so every further round gets a new one."""
+SHORT_EXTRA_WATCH = Patch("chaosblink/judgement/checkers/relapses.py", "EXTRA_WATCH_S = 90.0", "EXTRA_WATCH_S = 5.0")
+"""For a defect with `wait_s`, whose relapses will not cease."""
 PLANTED = " with a planted defect"
 """Follows the commit in run.json, so that no reader mistakes the run for one of the sound platform."""
 WITHIN_S = 1200
@@ -121,7 +123,8 @@ def _recorded(defect: Defect, seed: int, folder: Path) -> Result:
     check += ["--load", defect.load] if defect.load else []
     if defect.suite:
         check = ["conformance", f"--suite={defect.suite}", "--workers=0"]
-    with copied([NO_REPEATS, *defect.patches], Path(f"{folder}.log")) as copy:
+    shorter = [SHORT_EXTRA_WATCH] if defect.wait_s else []
+    with copied([NO_REPEATS, *shorter, *defect.patches], Path(f"{folder}.log")) as copy:
         _shorten(defect, copy.root)
         try:
             if copy.run("chaosblink", "up", f"--name={name}", *_PRODUCT, *values):
@@ -149,8 +152,6 @@ def _shorten(defect: Defect, root: Path) -> None:
     if defect.wait_s:
         for file in (*root.glob("experiments/**/*.yaml"), root / "platform/description.yaml"):
             file.write_text(re.sub(r"within: \d+", f"within: {defect.wait_s}", file.read_text()))
-        with (root / "chaosblink/judgement/checkers/relapses.py").open("a") as relapses:
-            relapses.write(f"MAX_EXTRA_WATCH_S = {defect.wait_s}\n")
 
 
 def _tampered(defect: Defect, seed: int, folder: Path) -> Result:

@@ -30,7 +30,7 @@ def experiments_of() -> dict[str, tuple[str, ...]]:
 @pytest.mark.parametrize("name", NAMES)
 def test_a_defect_still_applies(name: str, experiments_of: dict[str, tuple[str, ...]]) -> None:
     defect = catalog.load([name])[name]  # tries its patches
-    for file, text in catalog.patched([planting.NO_REPEATS, *defect.patches]).items():
+    for file, text in catalog.patched([planting.NO_REPEATS, planting.SHORT_EXTRA_WATCH, *defect.patches]).items():
         assert text != (ROOT / file).read_text()
         if file.endswith(".py"):
             compile(text, file, "exec")
